@@ -11,6 +11,7 @@ from onceproof.harness.record import memberships
 from onceproof.suite.drafting import stages
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
+from onceproof.suite.drafting.replication import SLOTS_APPEARED
 from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.text import Table, Tables
@@ -52,7 +53,9 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
         app.set("idempotent", True, "you promise that a repeated event has no further effect")
     progress = _progress(app, seen, has_files=bool(kept) or start.names("state"))
     is_system = stages.are_needed(seen)
-    consumes_nothing = seen.takes_calls and all(samples.requests for samples in seen.inputs.values())
+    if not is_system and seen.programs and seen.programs[0].ready:
+        app.set("ready", seen.programs[0].ready, SLOTS_APPEARED)
+    consumes_nothing = seen.takes_calls and not any(samples.records for samples in seen.inputs.values())
     if is_system:
         app.set("transactional", False, "unless a stage says otherwise")
     elif consumes_nothing:
@@ -90,7 +93,8 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> Iterator[Que
         app.set("group", seen.groups[0])
     if not in_group:
         app.set("assignment", "fixed", "it joined no group, and chose its partitions itself")
-        app.set("ready", "reading")
+        if "ready" not in app.keys:
+            app.set("ready", "reading")
     topics = list(seen.topics)
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
@@ -176,6 +180,7 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
         "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING
         and bool(seen.traffic.fetched or not seen.takes_calls),
         of_shared_id: shared_id,
+        "each of two might relay every change": all(samples.transactions for samples in seen.inputs.values()),
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),
         "two would share its files": kept,

@@ -54,6 +54,7 @@ class Start:
     Several programs are `stages`, of which only the command, the variables and the `service` of `compose` count. It
     then has no command itself.
     Unless it `has_driver` for PostgreSQL, none is offered to it.
+    `slots` is how many replication slots an earlier trial had in the end.
     """
 
     command: tuple[str, ...] = ()
@@ -75,6 +76,7 @@ class Start:
     idempotent: bool = False
     can_redirect: bool = False
     has_driver: bool = True
+    slots: int = 0
     stages: tuple[tuple[str, "Start"], ...] = ()
     service: str | None = None
 
@@ -94,6 +96,21 @@ class Start:
             raise BadInput(f"{step.sql}: {databases[0]} is your own server; allowed there: {databases[0]}={step.sql}")
         aimed = {"dependency": databases[0]}
         return [step.model_copy(update=aimed) if step.sql and not step.dependency else step for step in self.setup]
+
+    def dependency_for_sql(self, named: str) -> str:
+        """Return the dependency in which SQL samples are executed; empty for the run's database. Raises BadInput.
+
+        That is the one which the user has `named`, or else the only PostgreSQL, as for the SQL of `setup`.
+        """
+        servers = {name: spec for name, spec in self.dependencies if spec.kind_name == "postgresql"}
+        if named in servers:
+            return named
+        if not servers or self.names("database", "database_port") or (self.project and self.project.postgresql):
+            return ""
+        [(name, spec), *others] = servers.items()
+        if others or not (self.compose or spec.is_started):
+            raise BadInput(f"--sample: name the server for its SQL; allowed: NAME=FILE, with {', '.join(servers)}")
+        return name
 
     @property
     def databases(self) -> list[DependencySpec]:

@@ -21,7 +21,7 @@ from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context import databases
+from onceproof.harness.context import databases, replication
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.context.dependencies.guard import UndeclaredServer
 from onceproof.harness.context.dependencies.of_run import ClusterDatabase
@@ -40,7 +40,7 @@ from onceproof.run import ready, setup
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, compose_services, feeding, http_apis, programs
+from onceproof.suite.drafting import built_in_database, change_events, compose_services, feeding, http_apis, programs
 from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
@@ -48,6 +48,7 @@ from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Calls, Observation
 from onceproof.suite.drafting.offers import Offers, Server
 from onceproof.suite.drafting.programs import SETTLED_S, Program, Readiness
+from onceproof.suite.drafting.replication import SlotWatch
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
@@ -73,7 +74,7 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
     """
     search = Search()
     waits_s = list(_SETTLE_S)
-    while True:  # each turn uses up a wait, a refusal, a login, or the one change of the database
+    while True:  # each turn uses up a wait, a refusal, a login, a slot, or the one change of the database
         with _trial(runner, start) as trial:
             try:
                 with _explained(trial, log):
@@ -96,6 +97,7 @@ def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
         raise
     except (WorkloadError, DeadlineError) as error:
         trial.check_servers()
+        built_in_database.check_publications(trial.start, trial.logs)
         if not trial.has_started:  # a service around it has failed, whose last words the error has
             raise BadInput(str(error)) from None
         built_in_database.check_driver(trial.start, trial.log.read_text(errors="replace"))
@@ -173,6 +175,7 @@ class _Trial:
         self._traffic, self._footprint = Traffic(), Footprint()
         self._programs = [Program(name=name) for name, _ in start.stages] or [Program(name="")]
         self._ports: dict[str, int] = {}
+        self._streaming = 0  # replication slots, when the programs were ready
         self._latest = 0  # the program that was started last
         self._topics: list[str] = []  # those that were created for the program
         self._database, self._starting = "", threading.Lock()
@@ -192,6 +195,11 @@ class _Trial:
         incarnations = self._instances.incarnations
         restarted = (worker for worker in range(self._latest) if incarnations.number(worker) > 1)
         return incarnations.process(next(restarted, self._latest)).log
+
+    @property
+    def logs(self) -> Path:
+        """The folder with the logs of the programs and the servers."""
+        return self._run.folder / "processes"
 
     @property
     def called(self) -> dict[str, Calls]:
@@ -232,6 +240,7 @@ class _Trial:
             self._database = databases.url(run.plan, run.cluster, run.folder)
         self._admit([each.topic for each in samples if each.topic and each.records])
         self._instances.prepare()
+        urls = {given.topic: self._url_for_sql(given) for given in samples if given.transactions}
         self._start_programs(samples)
         inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
         topics = [name for name, given in inputs.items() if given.records]
@@ -248,7 +257,7 @@ class _Trial:
         program = self._new_program(topics)
         partitions = {topic: len(self._admin.partitions(topic)) if topic in topics else 1 for topic in inputs}
         partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
-        sources = feeding.sources(inputs, partitions, self._instances.processes)
+        sources = feeding.sources(inputs, partitions, self._instances.processes, urls)
         rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
         experimenter = Experimenter(
             rig,
@@ -256,12 +265,14 @@ class _Trial:
             search,
             settle_s=settle_s,
             may_wait_longer=not is_patient,
-            waivers=self._start.waivers,
+            waivers=(*self._start.waivers, *change_events.LIKELY_POSITIONS),
             preloaded=feeding.steps(preloaded),
             say=self._say,
         )
         self._say("sending the samples as they are, one at a time")
-        if not experimenter.send_samples():
+        has_effects = experimenter.send_samples()
+        self._refuse_late_slots()
+        if not has_effects:
             self._use_database_in_state()
         elif len(search.refused) < _REFUSALS_MAX:
             program.expect_no_exit(expects=True)
@@ -286,13 +297,16 @@ class _Trial:
         tables = set() if is_alone else self._tables()
         for worker, program in enumerate(self._programs):
             self._latest = worker
+            slots = SlotWatch(self._read_slots, partial(built_in_database.refused_publications, self._start, self.logs))
             self._instances.incarnations.start_workers(worker)
             self._began = time.monotonic()
             if is_alone and any(given.records for given in samples):
                 self._wait("the program to read a topic", self._not_reading, _START_S)
-            if not is_alone or any(given.requests for given in samples):
-                readiness = Readiness(self._instances, worker, program, must_listen=is_alone)
+            if not is_alone or not all(given.records for given in samples):
+                must_listen = is_alone and any(given.requests for given in samples)
+                readiness = Readiness(self._instances, worker, program, must_listen=must_listen)
                 self._wait(f"{program.name or 'the program'} to be ready", readiness.remaining, _START_S)
+            self._await_slots(program, slots)
             if not is_alone:
                 self._say(f"{program.name} is ready")
                 program.tables = self._tables() - tables
@@ -300,6 +314,42 @@ class _Trial:
 
     def _tables(self) -> set[str]:
         return {output.name for output in self._new_program(()).look() if output.is_table}
+
+    def _url_for_sql(self, samples: Samples) -> str:
+        if dependency := self._start.dependency_for_sql(samples.stem):
+            return self._instances.dependencies.login_url(dependency)
+        if self._start.names("database_file"):
+            raise BadInput("--sample: SQL cannot be combined with {database_file}; allowed: a PostgreSQL")
+        self.address("database")
+        return self._database
+
+    def _postgresql_urls(self) -> list[str]:
+        own = [self._database] if self._database and not is_sqlite(self._database) else []
+        return [*own, *self._instances.dependencies.postgresql_urls()]
+
+    def _read_slots(self) -> replication.Slots:
+        return replication.read_slots(self._postgresql_urls())
+
+    def _await_slots(self, program: Program, slots: SlotWatch) -> None:
+        if self._postgresql_urls():
+            at_least = self._start.slots if program is self._programs[-1] else 0
+
+            def remaining() -> str:
+                return slots.remaining(expects_slots=program.is_connect_worker, at_least=at_least)
+
+            until_none("its replication slots", remaining, deadline_s=_START_S, every_s=_LOOK_S, abort=self._pump)
+            built_in_database.check_publications(self._start, self.logs)
+            program.ready = slots.ready
+            self._streaming = sum(self._read_slots().values())
+
+    def _refuse_late_slots(self) -> None:
+        """Raise StartAfresh if the samples were sent before a connector streamed, unless the setup has created it."""
+        built_in_database.check_publications(self._start, self.logs)
+        streaming = sum(self._read_slots().values())
+        is_of_setup = any(step.command and step.when == "after-start" for step in self._start.setup)
+        if streaming > max(self._streaming, self._start.slots) and not is_of_setup:
+            self._start = replace(self._start, slots=streaming)
+            raise StartAfresh("a replication slot began to stream only after the first sample")
 
     def _find_ports(self, inputs: Mapping[str, Samples]) -> None:
         web = self._instances.web
@@ -322,7 +372,7 @@ class _Trial:
     def check_servers(self) -> None:
         """Raise BadInput if the program has tried a server that it may not use, or NeedsDatabase if it can get one."""
         error = self._instances.failures.fatal
-        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self._run.folder / "processes")
+        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self.logs)
         if isinstance(error, UndeclaredServer):
             raise BadInput(error.for_init) from None
         if isinstance(error, DependencyError):
@@ -366,6 +416,7 @@ class _Trial:
                 self._traffic.on_request(event["api"], body, event["at"])
                 if program is not None:
                     program.on_request(event["api"], body, event["at"])
+                    self._traffic.of_connect |= program.storage_topics - self._assigned()
         if time.monotonic() - self._looked_at > _LOOK_S:
             for worker in range(self._latest + 1):
                 self._footprint.look(self._instances.process_group(worker))
