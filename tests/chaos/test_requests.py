@@ -3,14 +3,16 @@
 import json
 import shutil
 import sys
+from pathlib import Path
 
 import pytest
 
-from onceproof.harness.base import paths
+from onceproof.harness.model.scenarios import scenario
 from tests.chaos.test_init import onceproof
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1_800)]
+pytestmark = pytest.mark.chaos
 
+SHOP = Path(__file__).parents[2] / "applications" / "shop"
 _SAGA = [
     f"--stage={name}=DATABASE_URL=postgresql://shop@localhost/{name} python saga_{name}.py {variant}"
     for name, variant in (("orders", ""), ("payments", "refund-always"), ("stock", ""))
@@ -68,9 +70,42 @@ def battery(draft, plan):
     return done.stdout.splitlines()[-1]
 
 
+@pytest.mark.replayed
+def test_a_dual_write_loses_the_records_of_requests_that_got_no_response(chaos):
+    env = {
+        "KAFKA_BOOTSTRAP_SERVERS": "{bootstrap}",
+        "DATABASE_URL": "postgresql://postgres@127.0.0.1:{database_port}/postgres",
+    }
+    announced = "SELECT id FROM orders WHERE id NOT IN (SELECT key FROM placed)"
+    tables = {
+        "name": "dual-write",
+        "about": "An API commits a row, and is killed before it can publish.",
+        "app": {
+            "command": ["{python}", str(SHOP / "dual_write.py")],
+            "env": env,
+            "names": "fixed",
+            "transactional": False,
+        },
+        "workload": {"workers": 1, "records": 60, "records_per_s": 20, "partitions": 1, "database": "postgresql"},
+        "inputs": {
+            "api": {"http": 8080, "samples": str(SHOP / "orders.http"), "rename": ["path.orders_id", "value.id"]}
+        },
+        "outputs": {"placed": {"guarantee": "at-least-once"}, "orders": {"jdbc": "{database}"}},
+        "episodes": {"independent": True, "invariants": {"announced": announced}},
+        "faults": [{"name": "hold-outputs", "output": "placed", "at_s": 1}],
+    }
+    results = chaos.run(scenario.parse(tables, where="test"))
+    lost, broken = results.findings
+    assert (lost.cls, lost.cause.name, lost.samples[0]["request"]["outcome"]) == ("lost", "dual-write", "no response")
+    assert broken.says == "rows break the invariant announced"
+    assert lost.count == broken.count  # the query counts the program's own rows
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1_800)
 @pytest.mark.parametrize(("arguments", "plan", "finding", "fix"), MISTAKES.values(), ids=MISTAKES)
 def test_a_mistake_is_found_and_its_fix_passes(tmp_path, arguments, plan, finding, fix):
-    shop = shutil.copytree(paths.applications_dir() / "shop", tmp_path / "shop")
+    shop = shutil.copytree(SHOP, tmp_path / "shop")
     draft = shop / "chaos"
     done = onceproof(shop, "init", draft, "--yes=*.repeats", *arguments)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -16,7 +16,7 @@ import pyarrow.parquet as pq
 FOLDER = Path(__file__).parent
 DOCUMENTS = ("plan.json", "pipeline.json", "history.jsonl", "results.json", "tables/collect.json")
 _OF_PYTEST = re.compile(r"/[\w/.-]*pytest-of-[^/]+/pytest-\d+/[^/]+")
-_EVIDENCE = (*DOCUMENTS, "tables/**/*.parquet", "tables/**/*.json", "ledger/**/*.parquet")
+_EVIDENCE = (*DOCUMENTS, "tables/**/*.parquet", "tables/**/*.json*", "ledger/**/*.parquet")
 
 
 def portable(text, runs):
