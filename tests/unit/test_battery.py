@@ -183,8 +183,7 @@ def test_the_plans_that_fit_an_application() -> None:
     others = {"throttle", "slow-answer", "late-commits", "cut-database", "kill-database", "aborted-inputs"}
     others |= {plan for plan in PLANS if "store-commit" in plan}
     others |= {"refuse-items", *OF_DEPLOYS, *OF_SHARE_GROUPS}
-    others |= {"rewind-group", "resend-events"}
-    others |= {"large-transactions", "first-snapshot"}
+    others |= {"rewind-group", "resend-events", "outage@delivery-timeout"}
     timed = {"kill-worker", "pause-worker", "slow-handler"}
     assert left_out == {
         "confluent-kafka/app.toml": others | timed,

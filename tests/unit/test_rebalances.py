@@ -26,7 +26,8 @@ def test_no_instance_is_sent_away_twice(tmp_path):
     with closing(History(tmp_path / "history.jsonl")) as history:
         plan = Stand(scenario=Stand(app=True, workload=Stand(workers=1, static_member=False)))
         workers = Stand(incarnations=Stand(number=lambda _: started[-1], leave=leave), session_timeout_s=0)
-        context = FaultContext(plan=plan, cluster=None, workers=workers, names=None, history=history)
+        names = Stand(pipeline=Stand(stage_of=lambda _: Stand(reads=["input"])))
+        context = FaultContext(plan=plan, cluster=None, workers=workers, names=names, history=history)
         start()
         FAULT.inject(
             context, PlannedFault(id="0", spec=FAULT.params(name="rebalances", at_s=0, every_s=0.5, lasts_s=1))

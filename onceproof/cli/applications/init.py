@@ -64,9 +64,6 @@ _HELP = CommandHelp(
         "Describe your own service, from its command and ten of its input records": (
             "onceproof init chaos --sample orders.jsonl -- java -jar billing.jar"
         ),
-        "Describe two programs as one system, from a file of HTTP requests": (
-            "onceproof init chaos --sample orders.http \\\n  --stage 'api=node api.js' --stage 'relay=node relay.js'"
-        ),
         "Describe a service of your Compose project": (
             "onceproof init chaos --sample orders.jsonl \\\n  --compose compose.yaml --service billing"
         ),
