@@ -3,7 +3,6 @@
 The request proxy holds each question about a topic until that exists, so a program needs no restart to find its input.
 """
 
-import os
 import queue
 import re
 import shutil
@@ -31,9 +30,7 @@ from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
 from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.applications.setup import Moment
-from onceproof.harness.model.scenarios import scenario
-from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
+from onceproof.harness.model.stores.databases import is_sqlite, is_sqlite_file
 from onceproof.harness.record import apis
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready, setup
@@ -45,9 +42,10 @@ from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
-from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Calls, Observation
+from onceproof.suite.drafting.observation import PARTITIONS, Calls, Observation
 from onceproof.suite.drafting.offers import Offers, Server
 from onceproof.suite.drafting.programs import SETTLED_S, Program, Readiness
+from onceproof.suite.drafting.provisional import provisional_scenario
 from onceproof.suite.drafting.replication import SlotWatch
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
@@ -62,7 +60,6 @@ _SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0, 35.0)  # each in turn, for a pr
 _REFUSALS_MAX = 4
 _DEAD_LETTER_S = 2.0
 _LOOK_S = 0.5
-_STOP_S = 5
 _OFFSET_COMMIT_VERSION_MIN = 2
 _IN_STATE = re.compile(r"\{state\}/([^?]+)")
 
@@ -112,45 +109,12 @@ def _trial(runner: Runner, start: Start) -> Iterator["_Trial"]:
     trials: list[_Trial] = []
     with ExitStack() as stack:
         offers = stack.enter_context(closing(Offers(start, lambda *asked: trials[0].offered_address(*asked))))
-        provisional = _provisional(start, offers.env)
+        provisional = provisional_scenario(start, offers.env)
         runner.check({"init": provisional})
         runner.progress.phase("up")
         run = stack.enter_context(closing(runner.new_run(provisional, 1, runner.clusters.borrow(provisional.cluster))))
         trials.append(_Trial(run, start, offers))
         yield trials[0]
-
-
-def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
-    """Return a scenario that starts the program. Its topics are made up, and stay empty."""
-    env = {**offered, **start.env}
-    if start.is_process:
-        options = [start.env.get("JAVA_TOOL_OPTIONS", os.environ.get("JAVA_TOOL_OPTIONS", "")), TEMPORARY_FILES]
-        env["JAVA_TOOL_OPTIONS"] = " ".join(filter(None, options))
-    env["ONCEPROOF_SERVERS"] = "{bootstrap} {schema_registry}"  # what the offered ports and the samples need
-    app = {"command": list(start.command), "env": env, "folder": str(start.folder), "stop_s": _STOP_S}
-    app |= {"compose": start.compose} if start.compose else {}
-    app |= {"connections": "declared"} if start.is_guarded else {}
-    if start.stages:
-        app["stages"] = {
-            name: {"command": list(stage.command), "env": dict(stage.env), "reads": [] if nth else ["input"]}
-            | {"service": stage.service}
-            for nth, (name, stage) in enumerate(start.stages)
-        }
-    work = {"workers": len(start.stages) or 1, "partitions": 1, "observer": False}
-    has_database = start.names("database", "database_port") or (start.project and start.project.postgresql)
-    work |= {"database": POSTGRESQL} if has_database else {}  # type: ignore[dict-item]
-    tables = {
-        "name": "init",
-        "about": "A trial.",
-        "app": app,
-        "workload": work,
-        "load": {"topic": "{prefix}-no-input"},
-        "outputs": {"output": {"topic": "{prefix}-no-output"}, **http_apis.outputs(start)},
-        "dependencies": dict(start.dependencies),
-        "setup": start.setup_steps,
-        "effects": {"waive": dict.fromkeys(start.waivers, "It is left out.")},
-    }
-    return scenario.parse(tables, where="init")
 
 
 def _refuse_old_client(request: Mapping[str, Any]) -> None:
