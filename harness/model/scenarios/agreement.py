@@ -244,7 +244,7 @@ def _of_sql_inputs(scenario: _Scenario) -> Iterator[str]:
         if load.dependency and load.dependency not in servers:
             allowed = ", ".join(servers) or "a dependency whose address is a postgresql:// URL"
             yield f"inputs.{name}.dependency: {load.dependency}; allowed: {allowed}"
-        elif load.is_sql and load.jdbc and scenario.workload.database != POSTGRESQL:
+        elif load.is_sql and load.in_database_of_run and scenario.workload.database != POSTGRESQL:
             yield f'inputs.{name}.samples: SQL is allowed only with workload.database = "{POSTGRESQL}"'
 
 
