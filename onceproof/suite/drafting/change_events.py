@@ -55,8 +55,11 @@ def questions(experiment: Experiment, waivers: Collection[str]) -> Iterator[Ques
 
 
 def describe_mirrors(experiment: Experiment, tables: Tables, answers: Answers, waivers: Collection[str]) -> None:
-    """Give `mirrors` to each topic that equalled one table. Only earlier rows show that it must have all rows."""
-    if experiment.load is None:
+    """Give `mirrors` to each topic that equalled one table. Only earlier rows show that it must have all rows.
+
+    This is for samples in SQL. A service that writes the same fields to a table and a topic promises no mirror.
+    """
+    if experiment.load is None or not any(step.call and step.call.is_sql for step in experiment.steps):
         return
     look = experiment.load.last
     earlier = {output.name for output in experiment.original.before if output.is_table and output.items}
