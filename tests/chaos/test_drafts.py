@@ -56,3 +56,12 @@ def test_a_drawn_program_leaves_only_the_questions_that_need_a_query(observed, t
     assert set(tables["inputs"]) == set(owner.names.sources)
     assert owner.names.target in tables["outputs"]
     assert tables["app"].get("transactional", True) == (owner.drawn.position == "transaction")
+
+
+def test_an_api_that_publishes_its_rows_is_not_taken_for_a_mirror(observed, tmp_path):
+    shop = shutil.copytree(ROOT / "applications" / "shop", tmp_path / "shop")
+    requests = samples.of_request_file(shop / "orders.http", name="", route="")
+    seen = observed(Start(command=(sys.executable, "dual_write.py"), folder=shop), [requests])
+    drafted = draft.write(seen, shop / "chaos", Answers(yes=["*.repeats"]), print)
+    assert drafted.questions == []
+    assert "mirrors" not in tomllib.loads(drafted.text)["outputs"]["placed"]
