@@ -27,7 +27,7 @@ MISTAKES = {
     ),
     "publish-then-commit": (
         ["--sample=orders.http", "--", "python", "publish_first.py"],
-        "refuse-writes:orders",
+        "kill-worker",
         ("phantom", "dual-write"),
         ("publish_first", "with_outbox"),
     ),
