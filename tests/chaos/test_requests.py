@@ -111,7 +111,7 @@ def test_a_mistake_is_found_and_its_fix_passes(tmp_path, arguments, plan, findin
     assert done.returncode == 0, done.stdout + done.stderr
 
     assert battery(draft, plan).startswith("FAILED")
-    [results] = draft.glob("runs/battery/*/results.json")
+    results = draft / "runs" / "battery" / "latest" / "results.json"
     findings = (found for check in json.loads(results.read_text())["checks"] for found in check["findings"])
     assert finding in {(found["cls"], (found.get("cause") or {}).get("name")) for found in findings}
 
