@@ -76,14 +76,14 @@ class HoldOutputs:
 
         pipeline = observed.pipeline
         # A program that takes calls may have no offsets. Its gaps lie between one write and the next, or the response.
-        names = (
+        kill_plan, stop_plan = (
             ("kill-before-write", "stop-before-write")
             if pipeline.takes_calls
             else ("commit-ahead", "commit-at-shutdown")
         )
-        ahead = plan(names[0], 40, {"output": "", "at_s": 2}, waits_s=11)
+        ahead = plan(kill_plan, 40, {"output": "", "at_s": 2}, waits_s=11)
         yield from for_outputs(ahead, observed, lambda _: True, suits)
-        yield plan(names[1], 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11)
+        yield plan(stop_plan, 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11)
         for name in (each.name for each in pipeline.sinks if observed.has_written(each.name)):
             phase = "outputs-held" + f"/{name}" * (len(pipeline.sinks) > 1)
             yield from (cell(phase, action, {"output": name, "action": action}) for action in ("SIGKILL", "SIGTERM"))

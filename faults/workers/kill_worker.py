@@ -183,7 +183,7 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     if pipeline.expectation.episodes and stage.name and (pipeline.takes_calls or len(pipeline.stages) > 1):
         if stage.reads:
             return _aiming.at_request(context, fault, worker, "ShareAcknowledge" if stage.share else "OffsetCommit")
-        mains = [sink for sink in mains if sink.name in stage.writes] or mains[: not stage.writes]
+        mains = [sink for sink in mains if sink.name in stage.writes] if stage.writes else mains[:1]
         if not any(sink.traits.log for sink in mains):
             context.workers.kill(worker)
             return ""

@@ -94,7 +94,9 @@ class Processes:
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
         """
-        for source in (each for each in self.sources() if not (each["traits"]["log"] or each["traits"]["called"])):
+        for source in self.sources():
+            if source["traits"]["log"] or source["traits"]["called"]:
+                continue
             cast("Loadable", registry.store(source["kind"])).create_input(source, created)
         if not any(step.preload for step in self.plan.scenario.setup):
             self.send_preloaded()

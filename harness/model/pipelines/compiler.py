@@ -151,9 +151,10 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
     tracked = tuple(each.name for each in sources if each.tracked or (each.traits.log and app.position == "none"))
     served = tuple(name for name, load in described.loads.items() if load.http)
     stages = [_program(described, name, served) for name in app.stages]
+    judged_apart = [] if described.has_episodes else service_parts.services(app, described.outputs)
     services = (
         replace(each, outputs=_expected(sources, [it for it in sinks if it.name in each.sinks], expectation))
-        for each in ([] if described.has_episodes else service_parts.services(app, described.outputs))
+        for each in judged_apart
     )
     pipeline = Pipeline(
         name="application",

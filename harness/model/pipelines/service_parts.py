@@ -87,8 +87,9 @@ def problems(
 ) -> Iterator[str]:
     """Yield what keeps services from being judged apart, as `key: problem`. `origins` has the inputs of each output."""
     for name, stage in app.stages.items():
-        for wrong in (each for each in stage.writes if each not in outputs and "." not in each):
-            yield f"app.stages.{name}.writes: {wrong}; allowed: {', '.join(outputs)}"
+        for written in stage.writes:
+            if written not in outputs and "." not in written:
+                yield f"app.stages.{name}.writes: {written}; allowed: {', '.join(outputs)}"
         if are_divided and not writes(app, name, outputs):
             yield (
                 f"app.stages.{name}.writes: missing; allowed: the outputs that this stage writes, from among "

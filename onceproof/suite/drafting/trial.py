@@ -202,7 +202,8 @@ class _Trial:
         run.prepare()
         if databases.of_cluster(run.plan) or self._start.names("database_file"):
             self._database = databases.url(run.plan, run.cluster, run.folder)
-        self._admit([each.topic for each in samples if each.topic and each.records])
+        named_topics = [given.topic for given in samples if given.topic and given.records]
+        self._admit(named_topics)
         self._instances.prepare()
         urls = {given.topic: self._url_for_sql(given) for given in samples if given.transactions}
         self._start_programs(samples)
