@@ -15,6 +15,7 @@ SHARED = -1  # in place of the episode of an effect that belongs to none, or to 
 LINKS = ""  # in place of the output of an effect that says in which fields one generated id occurs
 GENERATED_ID = "<id>"
 UNSTORED_ID = "<id that is stored nowhere>"
+REUSED_ID = "<id that an earlier request got too>"
 TIME = "<time>"
 SAMPLE = "sample"  # the key of a response, and two of its other fields
 STATUS = "status"

@@ -4,7 +4,7 @@ the places of an id       a cell for each field that has it, with the name of th
 the order under a key     its `key` is the name of a topic, and its cells are the records with one generated key
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from onceproof.harness.base.grouping import grouped
@@ -32,15 +32,34 @@ def _own_ids(items: Items, common: Collection[Column]) -> Iterator[tuple[Column,
 
 
 def follow_ids(items: Items, common: Collection[Column]) -> None:
-    """Give each item without a token the episode with which it shares a generated id."""
-    waiting = [item for of_output in items.values() for item in of_output if item.ids and not item.episodes]
+    """Give each item without a token the episode with which it shares a generated id.
+
+    An id may have several episodes, as when a counter in memory starts again. Equal items then go to each of them in
+    turn, the latest first, so that one lacks an item only if there are too few for all.
+    """
+    waiting = [
+        (name, item) for name, of_output in items.items() for item in of_output if item.ids and not item.episodes
+    ]
     while waiting:
-        owners = {generated: episode for _, episode, generated in _own_ids(items, common)}
-        for item in waiting:
-            item.episodes = frozenset(owners[generated] for _, generated in item.ids if generated in owners)
-        if not any(item.episodes for item in waiting):
+        owners = owners_of_ids(items, common)
+        turns = Counter[tuple[str, str, str]]()
+        for name, item in waiting:
+            episodes = set()
+            for generated in {generated for _, generated in item.ids if generated in owners}:
+                candidates = owners[generated]
+                alike = name, generated, serialize(item.cells) if len(candidates) > 1 else ""
+                episodes.add(candidates[turns[alike] % len(candidates)])
+                turns[alike] += 1
+            item.episodes = frozenset(episodes)
+        if not any(item.episodes for _, item in waiting):
             return
-        waiting = [item for item in waiting if not item.episodes]
+        waiting = [(name, item) for name, item in waiting if not item.episodes]
+
+
+def owners_of_ids(items: Items, common: Collection[Column]) -> dict[str, list[int]]:
+    """Return the episodes that have each generated id, the latest first."""
+    pairs = {(generated, episode) for _, episode, generated in _own_ids(items, common)}
+    return grouped(sorted(pairs, key=lambda pair: -pair[1]))
 
 
 def generated_ids(items: Items) -> set[str]:

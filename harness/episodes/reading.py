@@ -20,6 +20,7 @@ from onceproof.harness.episodes.cells import Flattener, Item
 from onceproof.harness.episodes.effect import (
     GENERATED_ID,
     REPEATED,
+    REUSED_ID,
     SHARED,
     UNSTORED_ID,
     Effect,
@@ -102,6 +103,7 @@ class EffectReader:
         # Any response may be missing, so none is a place where an id must be.
         stored = {output.name: items[output.name] for output in outputs if output.answers != "writes"}
         _mark_unstored_ids(items, stored)
+        _mark_reused_ids({name: items[name] for name in items.keys() - stored.keys()}, self.stored_ids, self._common)
         orphans = {} if self._earlier_ids is None else links.orphans(stored, self._earlier_ids, self._common or ())
         for output in outputs:
             key_fields = _key_fields(output)
@@ -182,6 +184,17 @@ def _mark_unstored_ids(items: Items, stored: Items) -> None:
     for item in repeated:
         unstored = {path for path, generated in item.ids if generated not in known}
         item.cells = {path: UNSTORED_ID if path in unstored else text for path, text in item.cells.items()}
+
+
+def _mark_reused_ids(responses: Items, stored_ids: Collection[Column], common: Collection[Column] | None) -> None:
+    """Mark each id that an earlier episode got too, since nothing says whose effects those with that id are."""
+    owners = links.owners_of_ids(responses, common or ())
+    for name, of_output in responses.items():
+        for item in (item for item in of_output if item.owner != SHARED):
+            own_ids = ((path, generated) for path, generated in item.ids if (name, path) in stored_ids)
+            reused = {path for path, generated in own_ids if owners.get(generated, [item.owner])[-1] != item.owner}
+            if reused:
+                item.cells = {path: REUSED_ID if path in reused else text for path, text in item.cells.items()}
 
 
 def _key_fields(output: Written) -> tuple[str, ...]:
