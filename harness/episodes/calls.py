@@ -151,7 +151,10 @@ class CallJudge:
                 found for found in added if found.output in standard.reads and found.key and found[:2] not in askable
             ]
             is_refused = copy.ending == "rejected" and copy.status > 0  # as a 404 for what it has acknowledged
-            is_forgettable = step in failed and (is_refused or not (added or removed or standard.shares_rows))
+            is_stored = any(effect.output in self._tables for effect in (*added, *removed))
+            has_crashed = copy.status == _FAILED and not is_stored  # as on a key that is no longer in its memory
+            is_unseen = not (added or removed or standard.shares_rows)
+            is_forgettable = step in failed and (is_refused or has_crashed or is_unseen)
             is_repeatable = copy.retried and added and added == by_its_id and not standard.shares_rows
             if responses and (is_forgettable or is_repeatable):
                 yield _open(responses[0], "unanswered")
