@@ -59,14 +59,24 @@ def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
     found: dict[Column, Column] = {}
     for column, values in texts.items():
         is_clear = min(map(int, values)) > _UNMISTAKABLE or _is_named_id(column) or column[0] in responses
-        if len(values) < 2 or not is_clear or column in of_tables:
+        if len(values) < 2 or column in of_tables:
             continue
-        if tables := _having(values, of_tables, texts):
-            tables = [ids for ids in tables if len(tables) == 1 or _names(column, ids)]
-            found |= {column: tables[0]} if len(tables) == 1 else {}
-        elif first := _having(values, of_responses, texts):
+        tables = _having(values, of_tables, texts)
+        kept_up = [ids for ids in tables if _keeps_up(values, texts[ids])]
+        named = [ids for ids in (tables if is_clear else kept_up) if _names(column, ids)]
+        is_shared = all(episode == SHARED for episode, _ in pairs[column])
+        if len(named) == 1 or (is_clear and len(tables) == 1):
+            found[column] = (named or tables)[0]
+        elif is_shared and kept_up:
+            found[column] = column  # it is no amount, although nothing says whose numbers it has
+        elif is_clear and not tables and (first := _having(values, of_responses, texts)):
             found[column] = first[0]
     return found
+
+
+def _keeps_up(values: Collection[str], ids: Collection[str]) -> bool:
+    """Return whether a field has most of some ids, and the latest. An amount is the same in each copy."""
+    return 2 * len(values) > len(ids) and max(ids, key=int) in values
 
 
 def _numbers(items: Items) -> dict[Column, set[tuple[int, str]]]:

@@ -48,7 +48,8 @@ def id_in_path(request):
     return request.path.split("/")[2]
 
 
-def test_a_404_for_an_acknowledged_cart_is_left_open(tmp_path):
+@pytest.mark.parametrize("status", [404, 500])
+def test_an_error_for_an_acknowledged_cart_that_no_table_has_is_left_open(tmp_path, status):
     def handle(world, request):
         if request.path == "/carts":
             world.memory[request.body["id"]] = request.body
@@ -58,12 +59,78 @@ def test_a_404_for_an_acknowledged_cart_is_left_open(tmp_path):
             world.memory.clear()
         cart = world.memory.get(id_in_path(request))
         if cart is None:
-            return 404, None
+            return status, None
         insert(world, cart)
         return 200, None
 
     api = drafted(tmp_path, handle, ORDER.replace("/orders", "/carts"), "POST /carts/A-1001/checkout\n")
     assert api.findings("restart") == {("api POST /carts", "unanswered")}
+
+
+def test_a_500_after_a_request_whose_row_is_there_is_no_doubt(tmp_path):
+    def handle(world, request):
+        if request.path == "/orders":
+            insert(world, request.body, "NEW")
+            return 201, None
+        if world.is_hit("database"):
+            return 500, None
+        world.sql("UPDATE orders SET status = 'PAID' WHERE id = ?", id_in_path(request))
+        return 200, None
+
+    api = drafted(tmp_path, handle, ORDER, "POST /orders/A-1001/pay\n")
+    assert api.verdict("database") == "valid"
+
+
+def numbers_orders_in_memory(world, request):
+    if world.trouble.startswith("restart") and world.memory.get("restarted") != world.trouble:
+        world.memory |= {"restarted": world.trouble, "last": 5}
+    order = world.memory["last"] = world.memory.get("last", 0) + 1
+    if not (world.is_hit("drops") or world.is_hit("restart-and-drops")):
+        world.produce("orders", str(order), {"id": order, **request.body})
+        if (request.body["customerId"], request.body["productId"]) == (7, 12):
+            world.produce("confirmed", str(order), {"id": order})
+    return 200, {"id": order}
+
+
+KNOWN_IDS = 'POST /orders\n\n{"customerId": 7, "productId": 12}\n'
+
+
+def test_ids_of_what_exists_already_are_not_renamed(tmp_path):
+    api = Api(tmp_path, "", numbers_orders_in_memory)
+    assert api.draft(KNOWN_IDS)["inputs"]["api"]["rename"] == []
+    assert not api.questions
+    assert api.verdict() == "valid"
+    assert api.findings("drops") == {("orders", "lost"), ("confirmed", "lost")}
+
+
+def test_an_id_that_two_requests_got_is_a_loss_only_if_records_are_missing(tmp_path):
+    api = drafted(tmp_path, numbers_orders_in_memory, KNOWN_IDS, schema="")
+    assert api.findings("restart") == {("api POST /orders", "differs")}
+    assert ("orders", "lost") in api.findings("restart-and-drops")
+
+
+@pytest.mark.parametrize("column", ["ref", "origin"])
+def test_a_small_number_of_another_row_is_no_amount_and_an_amount_is_no_id(tmp_path, column):
+    def handle(world, request):
+        points = request.body["points"]
+        award = world.sql("INSERT INTO awards VALUES (NULL, ?, ?)", request.body["who"], points).lastrowid
+        world.sql("INSERT INTO notes VALUES (NULL, ?)", request.body["who"])
+        if not world.is_hit("forgets"):
+            world.sql("INSERT INTO moves VALUES (NULL, ?, ?)", award, points)
+        world.sql("UPDATE balance SET points = points + ?", points)
+        return 201, None
+
+    schema = f"""
+    CREATE TABLE awards (ref integer PRIMARY KEY, who text, points int);
+    CREATE TABLE notes (line integer PRIMARY KEY, who text);
+    CREATE TABLE moves (line integer PRIMARY KEY, {column} int, points int);
+    CREATE TABLE balance (name text PRIMARY KEY, points int); INSERT INTO balance VALUES ('all', 0);
+    """
+    api = Api(tmp_path, schema, handle)
+    tables = api.draft('POST /awards\n\n{"who": "u-77", "points": 193}\n')
+    assert (tables["inputs"]["api"]["rename"], api.questions) == (["value.who"], {})
+    assert api.verdict() == "valid"
+    assert ("moves", "lost") in api.findings("forgets")
 
 
 def test_a_retry_that_gets_an_id_which_no_row_has_is_left_open(tmp_path):

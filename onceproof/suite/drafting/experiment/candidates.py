@@ -33,6 +33,7 @@ class Candidates:
             and can_send(frozenset([field]))
         }
         self._known = known
+        self.has_requests = any(step.call and not step.call.is_sql for step in steps)
         self.parts = [
             frozenset(part) for part in grouped((tuple(v), field) for field, v in self._columns.items()).values()
         ]
@@ -53,6 +54,10 @@ class Candidates:
     def may_be_amount(self, fields: Fields) -> bool:
         """Return whether the fields have only numbers, and none of them is the key."""
         return not any(map(is_key, fields)) and all(value.lstrip("-").isdecimal() for value in self.values(fields))
+
+    def has_amount(self, fields: Fields) -> bool:
+        """Return whether any part of the fields is a number for which nothing says that it is an id."""
+        return any(self.may_be_amount(part) and not self.is_surely_id(part) for part in self.parts if part <= fields)
 
     def is_surely_id(self, fields: Fields) -> bool:
         """Return whether more than their digits speaks for it: one of them is the key, or is named as an id."""

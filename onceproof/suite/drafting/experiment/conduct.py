@@ -157,10 +157,14 @@ class Experimenter:
                 f"trying copies with new values in {words.listed(sorted({path for _, path in fields})) or 'no field'}"
             )
             try:
-                self._search.tried[fields] = self._try_both_modes(fields)
+                found = self._try_both_modes(fields)
             except (WorkloadError, DeadlineError) as error:
                 self._search.refused[fields] = str(error)
                 raise StartAfresh(f"it fails on these copies: {error}") from None
+            if found.adds_tokens and self._search.tried and self._candidates.has_amount(fields):
+                self._search.refused[fields] = "it adds up a number that was taken for an id"
+            else:
+                self._search.tried[fields] = found
 
     def conclude(self, *, spreads: bool) -> Experiment:
         """Send a load with the best renaming, if there is one. Raises EffectsCameLate."""

@@ -13,6 +13,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.shared import COUNT, Total
+from onceproof.harness.model.applications.effects import FIRST_ID_MIN
 from onceproof.run.episodes.rig import Look
 
 COPIES = 2
@@ -34,6 +35,7 @@ class Fit:
     """`wrong` has the totals that a copy moved otherwise than the samples, and `varying` the fields in which the two
     copies differ. `shared` has the totals that all three have in common, and `own` counts the effects of one copy.
     `hints` are the texts in whatever is not yet right, among which may be an id that is still to be renamed.
+    If it `adds_tokens`, a total has grown by the nine digits of a renamed number.
     """
 
     wrong: frozenset[Total]
@@ -41,6 +43,7 @@ class Fit:
     shared: frozenset[Total]
     own: int
     hints: frozenset[str]
+    adds_tokens: bool = False
 
     @property
     def is_right(self) -> bool:
@@ -117,6 +120,7 @@ def _measure(original: Original, renaming: Renaming, before: Look, after: Look, 
         shared=frozenset(common | created),
         own=len(own_effects(0)),
         hints=frozenset(_texts(unsettled, original.after)),
+        adds_tokens=any(abs(differing[total]) >= FIRST_ID_MIN for total in wrong),
     )
 
 

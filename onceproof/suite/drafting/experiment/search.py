@@ -49,6 +49,8 @@ class Search:
         switches.sort(key=lambda fields: (-hinted[fields], fields <= best, fields not in candidates.classes))
         if fit.varying:  # whatever its name, a renamed number may be an amount that the program computes with
             yield from (best - fields for fields in switches if fields < best and candidates.may_be_amount(fields))
+        if fit.wrong and candidates.has_requests:  # its ids may all name what exists, and the server makes the new one
+            yield Fields(filter(is_key, best))
         if not fit.is_right and not fit.shared:  # a renamed value may mean something, as the digits of a card do
             yield from (best - fields for fields in switches if fields <= best and not candidates.is_surely_id(fields))
         for fields in switches:
