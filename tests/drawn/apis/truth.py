@@ -2,7 +2,7 @@
 
 dropped    a write was committed or acknowledged, but a part of it is missing, and no outbox still holds it
 repeated   the API promises idempotence, and has committed two attempts of one request
-wrong      an event was published without its commit, or its first copy came after that of a later version
+wrong      an event was published without the commit of any attempt, or its first copy came after that of a later version
 """
 
 from tests.drawn.truth import Truth
@@ -10,6 +10,11 @@ from tests.drawn.truth import Truth
 
 def _logged(entries, name):
     return {entry[name] for entry in entries if name in entry}
+
+
+def _event(write):
+    """If a retry commits the same event, the record of the first attempt is only a repeat."""
+    return write["intent"], write["subject"], write["version"]
 
 
 def _count_overtaken(receipts, writes):
@@ -39,9 +44,11 @@ def truth_of(drawn, entries):
     committed = _logged(entries, "committed").union(*(audit["in_journal"] for audit in audits))
     pending = set().union(*(audit["in_outbox"] for audit in audits))
     intents = {writes[receipt]["intent"] for receipt in committed}
+    stored = {_event(writes[receipt]) for receipt in committed}
+    phantoms = [receipt for receipt in published if _event(writes[receipt]) not in stored]
     return Truth(
         dropped=len((committed - published - pending) | (acknowledged - committed)),
         repeated=len(committed) - len(intents),
-        wrong=len(published - committed) + _count_overtaken(in_topic, writes),
+        wrong=len(phantoms) + _count_overtaken(in_topic, writes),
         overwritten=False,
     )
