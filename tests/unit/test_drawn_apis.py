@@ -94,8 +94,9 @@ def test_each_mistake_does_its_damage_and_a_right_api_none(number, tmp_path, mon
         database.create_tables()
     api = service.Service(drawn, owner.names, database=database, publisher=broker, log=log)
     routes = program.Routes(drawn, owner.names, api)
+    retries = drawn.idempotence and drawn.mistake != "publish-then-commit"  # a retry would commit its phantom
     for sample in owner.samples:
-        _send(routes, sample, 2 if drawn.idempotence else 1, entries)
+        _send(routes, sample, 2 if retries else 1, entries)
     pending = []
     if api.outbox:
         for _ in owner.samples:

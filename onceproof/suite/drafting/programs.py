@@ -2,7 +2,10 @@
 
 import time
 from collections.abc import Collection, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, field
+
+import psutil
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context.instances import Instances
@@ -13,6 +16,9 @@ from onceproof.suite.drafting.traffic import Traffic
 
 SETTLED_S = 1.5  # without a new topic or partition, after which a program is taken to be ready
 _SILENT_S = 20.0  # after which a program of a system that shows nothing is taken to wait for work
+_COMPUTING_MAX_S = 75.0  # after which one that keeps computing is taken to poll for work
+_COMPUTING_SHARE = 0.1  # of a core; a JVM that starts on a crowded machine gets more
+_COMPUTING_EVERY_S = 2.0
 
 
 @dataclass(kw_only=True)
@@ -57,6 +63,8 @@ class Readiness:
         self._must_listen = must_listen
         self._began = self._changed_at = time.monotonic()
         self._ports: Collection[int] = ()
+        self._processor = (self._began, 0.0)
+        self._is_computing = True
 
     def remaining(self) -> str:
         """Return what it has yet to do; empty if it is ready."""
@@ -65,7 +73,9 @@ class Readiness:
         if (ports := self._instances.web.ports(self._worker).keys()) != self._ports:
             self._ports = set(ports)
             self._changed_at = now
-        is_silent = now - max(self._began, traffic.news_at) > _SILENT_S
+        self._measure_processor(now)
+        silent_s = _COMPUTING_MAX_S if self._is_computing and now - self._began < _COMPUTING_MAX_S else _SILENT_S
+        is_silent = now - max(self._began, traffic.news_at) > silent_s
         if not ports and (self._must_listen or not (traffic.fetched or is_silent)):
             return "it listens on no port" if self._must_listen else "it neither listens on a port nor reads a topic"
         if self._instances.tracker.last_requests.rebalancing:
@@ -74,21 +84,37 @@ class Readiness:
             return "it has a group, but reads no topic"
         return "it is still starting" if now - max(self._changed_at, traffic.news_at) < SETTLED_S else ""
 
+    def _measure_processor(self, now: float) -> None:
+        then, earlier_s = self._processor
+        if now - then > _COMPUTING_EVERY_S:
+            used_s = _processor_s(self._instances.process_group(self._worker))
+            self._is_computing = used_s - earlier_s > _COMPUTING_SHARE * (now - then)
+            self._processor = (now, used_s)
+
+
+def _processor_s(pid: int) -> float:
+    """Return the processor time of a process and its descendants; 0 for a container."""
+    used_s = 0.0
+    with suppress(psutil.Error):
+        for process in (first := psutil.Process(pid), *first.children(recursive=True)) if pid else ():
+            used_s += sum(process.cpu_times()[:4])  # with that of its children that have ended
+    return used_s
+
 
 def find_port(samples: Samples, programs: Sequence[Program], ports: Sequence[Collection[int]]) -> tuple[int, int]:
     """Return the program and the port for some requests, given the `ports` of each program. Raises BadInput.
 
-    That is the first program with the port that their file names, or else the only port of the first that has any.
+    That is the first program with the port that their file names, or else the only port that any has.
     """
     named = [number for number, program in enumerate(programs) if program.name == samples.stem]
     numbers = named or range(len(programs))
     for number in numbers:
         if samples.port in ports[number]:
             return number, samples.port or 0
-    number = next((number for number in numbers if ports[number]), numbers[0])
-    if len(ports[number]) == 1:
-        return number, min(ports[number])
-    listed = ", ".join(map(str, sorted(ports[number]))) or "none"
+    open_ports = [(number, port) for number in numbers for port in sorted(ports[number])]
+    if len(open_ports) == 1:
+        return open_ports[0]
+    listed = ", ".join(str(port) for _, port in open_ports) or "none"
     raise BadInput(
         f"--sample: it is not clear to which port the requests of {samples.stem} go; allowed: URLs in that file with "
         f"one of the ports on which the program listens, which are {listed}"
