@@ -1,0 +1,226 @@
+"""Watch the programs of a trial: their requests, their topics, and the servers that they try to reach.
+
+The request proxy holds each question about a topic until that exists, so a program needs no restart to find its input.
+"""
+
+import queue
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.base import listening
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
+from onceproof.harness.cluster.admin_api.admin import AdminError
+from onceproof.harness.cluster.network import topology
+from onceproof.harness.context.dependencies import addresses
+from onceproof.harness.context.dependencies.guard import UndeclaredServer
+from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.journal import TopicNames
+from onceproof.harness.context.logged_errors import last_error, tail
+from onceproof.harness.judge import contradictions
+from onceproof.harness.record import apis
+from onceproof.harness.record.events import Connecting
+from onceproof.run import ready
+from onceproof.run.run import Run
+from onceproof.suite.drafting import built_in_database, feeding
+from onceproof.suite.drafting.footprint import Footprint
+from onceproof.suite.drafting.observation import PARTITIONS
+from onceproof.suite.drafting.offers import Offers
+from onceproof.suite.drafting.programs import SETTLED_S, Program
+from onceproof.suite.drafting.start import USUAL_PORTS, Start
+from onceproof.suite.drafting.traffic import Traffic, is_of_framework
+
+START_S = 90.0
+LOOK_S = 0.5
+_UNCONNECTED_S = 10.0
+_DEAD_LETTER_S = 2.0
+_OFFSET_COMMIT_VERSION_MIN = 2
+
+
+def _refuse_old_client(request: Mapping[str, Any]) -> None:
+    """Raise BadInput for a commit that the brokers reject, which would look like a program that commits nothing."""
+    if request["api"] == apis.OFFSET_COMMIT and request["version"] < _OFFSET_COMMIT_VERSION_MIN:
+        raise BadInput(
+            f"the program sends OffsetCommit v{request['version']}, which Kafka 4 rejects (KIP-896), so it can commit "
+            "nothing; allowed: a newer Kafka client, or a higher protocol version in its settings"
+        )
+
+
+class TrialWatch:
+    """`traffic` and `footprint` are those of all programs, and `topics` were created for them."""
+
+    def __init__(
+        self,
+        run: Run,
+        start: Start,
+        offers: Offers,
+        programs: Sequence[Program],
+        is_starting_database: Callable[[], bool],
+    ) -> None:
+        assert isinstance(run.workers, Instances)
+        self._run = run
+        self._start = start
+        self._offers = offers
+        self._programs = programs
+        self._is_starting_database = is_starting_database
+        self._instances = run.workers
+        self._admin = run.cluster.patient_admin
+        self._tracker = run.workers.tracker
+        self._events: queue.SimpleQueue[Mapping[str, Any]] = queue.SimpleQueue()
+        run.on_request = self._events.put
+        self._named = TopicNames(self._admin.topic_names).named
+        self._latest = 0  # the program that was started last
+        self._began = 0.0
+        self._looked_at = 0.0
+        self.traffic = Traffic()
+        self.footprint = Footprint()
+        self.topics: list[str] = []
+
+    def start_program(self, worker: int) -> None:
+        """Start a program, and watch it from now on."""
+        self._latest = worker
+        self._instances.incarnations.start_workers(worker)
+        self._began = time.monotonic()
+
+    @property
+    def log(self) -> Path:
+        """That of the first program that has ended, or else of the one that was started last."""
+        incarnations = self._instances.incarnations
+        restarted = (worker for worker in range(self._latest) if incarnations.number(worker) > 1)
+        return incarnations.process(next(restarted, self._latest)).log
+
+    @property
+    def logs(self) -> Path:
+        """The folder with the logs of the programs and the servers."""
+        return self._run.folder / "processes"
+
+    def check_servers(self) -> None:
+        """Raise BadInput if the program has tried a server that it may not use, or NeedsDatabase if it can get one."""
+        error = self._instances.failures.fatal
+        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self.logs)
+        if isinstance(error, UndeclaredServer):
+            raise BadInput(error.for_init) from None
+        if isinstance(error, DependencyError):
+            raise BadInput(str(error)) from None
+
+    def absent_server(self) -> str:
+        """Return a hint at a server that the program has looked for in vain; empty if there is none."""
+        app = self._run.plan.scenario.app
+        tried = self._run.history.events().of(Connecting, outcome="no-listener")
+        absent = [event.address for event in tried if listening.split(event.address)[1] not in self._offers.ports]
+        if app is None or not absent:
+            return ""
+        return (
+            f"; it tried {absent[-1]}, where nothing listens ({addresses.origin(absent[-1], app)}); unless that is "
+            f"Kafka, add --dependency NAME={addresses.suggested(absent[-1])} --start 'NAME=COMMAND'"
+        )
+
+    def wait(self, what: str, remaining: Callable[[], str], deadline_s: float) -> None:
+        """Wait as `until_none` does, and watch meanwhile."""
+        until_none(what, remaining, deadline_s=deadline_s, every_s=0.02, abort=self.pump)
+
+    def pump(self) -> None:
+        """Take the requests so far, and look at the program. Raises WorkloadError when it has ended for good."""
+        self.check_servers()
+        if isinstance(self._instances.failures.fatal, WorkloadError):
+            raise WorkloadError(f"the program exits each time it is started: {last_error(self.log)}")
+        self._instances.failures.check()
+        while not self._events.empty():
+            event = self._events.get()
+            program = self._programs[topology.worker_of_link(event["link"])] if "link" in event else None
+            if event["event"] == "asked":
+                if program is not None:
+                    program.traffic.on_asked(event["topics"], event["at"])
+                self.admit(self.traffic.on_asked(event["topics"], event["at"]))
+            elif event["event"] == "request":
+                _refuse_old_client(event)
+                body = self._named(event["body"])
+                self.traffic.on_request(event["api"], body, event["at"])
+                if program is not None:
+                    program.on_request(event["api"], body, event["at"])
+                    self.traffic.of_connect |= program.storage_topics - self.assigned()
+        if time.monotonic() - self._looked_at > LOOK_S:
+            for worker in range(self._latest + 1):
+                self.footprint.look(self._instances.process_group(worker))
+            self._refuse_other_brokers()
+            self._looked_at = time.monotonic()
+
+    def _refuse_other_brokers(self) -> None:
+        """Raise WorkloadError if the program has reached a broker that is not the trial's, or tries only such a one."""
+        remedy = "pass {bootstrap} to it in an argument or with --env"
+        for host, port in sorted(self.footprint.others_called()):
+            is_offered = host == "127.0.0.1" and port in self._offers.ports
+            if port in (USUAL_PORTS[0], *self._offers.busy) and not is_offered:
+                raise WorkloadError(
+                    f"the program has connected to {host}:{port}, which is not the broker that onceproof started; "
+                    f"prevent that, or {remedy}"
+                )
+        app, lasted = self._run.plan.scenario.app, time.monotonic() - self._began > _UNCONNECTED_S
+        if app and self._start.command and lasted and not self._tracker.usage.connected:
+            bootstrap = self._run.cluster.bootstrap(topology.lane_of_worker(0))
+            ports = [*self._offers.ports, *(int(each.rpartition(":")[2]) for each in bootstrap.split(","))]
+            if found := contradictions.of_log(app, tail(self.log), ports):
+                raise WorkloadError(
+                    f"{found.seen}; {f'add --port {found.value}, or ' * (found.key == 'app.port')}{remedy}"
+                )
+
+    def admit(self, topics: Sequence[str]) -> None:
+        """Create those of the topics that do not exist, and let the questions about all of them through."""
+        there = {*self._admin.topics(), *self.traffic.created} if topics else set()
+        for topic in (each for each in topics if each not in there and not is_of_framework(each)):
+            self._run.context.created.add([topic])
+            with suppress(AdminError):  # the name is not allowed, or the program has created it meanwhile
+                self._admin.create_topics([topic], partitions=PARTITIONS, replicas=3, config={})
+                ready.await_leaders(self._admin, [topic], partitions=PARTITIONS, replicas=3)
+                self.topics.append(topic)
+            self.traffic.news_at = time.monotonic()
+        assert self._run.cluster.wire is not None
+        self._run.cluster.wire.admit(topics)
+
+    def assigned(self) -> set[str]:
+        """Return the topics that a group has assigned."""
+        return {topic for shares in self._tracker.memberships.by_worker().values() for topic, _ in shares}
+
+    def read_topics(self) -> list[str]:
+        """Return the topics that may be inputs. A program may also read its own output, before it goes to its input."""
+        polled = [each for each in self.traffic.asked if self._tracker.polls(each)]
+        read = [each for each in dict.fromkeys([*self.traffic.fetched, *polled]) if not is_of_framework(each)]
+        assigned = self.assigned()
+        return sorted(read, key=lambda each: (each not in assigned, -read.index(each)))
+
+    def not_reading(self) -> str:
+        """Return why a program that is alone is not ready; empty if it is."""
+        traffic = self.traffic
+        if self._is_starting_database():  # the first time, its image is built; each new text extends the deadline
+            return f"onceproof is still starting PostgreSQL after {time.monotonic() - self._began:.0f} s"
+        if not self.read_topics():
+            return f"{self._hint()}; its log has: {last_error(self.log)}"
+        if self._tracker.last_requests.rebalancing or self.assigned() - traffic.fetched.keys():
+            return "its group is rebalancing"
+        return "it is still asking for new topics" if time.monotonic() - traffic.news_at < SETTLED_S else ""
+
+    def _hint(self) -> str:
+        if self.traffic.asked:
+            return f"it has asked for {', '.join(self.traffic.asked)}, but fetches none of them"
+        if self._tracker.usage.connected:
+            return "it has connected, but asks for no topic; name its input, as in --sample TOPIC=FILE"
+        if project := self._start.project:
+            return f"it has not connected to {project.kafka.hosts[0]}, which answers without TLS and SASL"
+        return (
+            "it has not connected; pass {bootstrap} to it in an argument or with --env, or give its built-in port "
+            "with --port"
+        )
+
+    def find_dead_letter_topics(self, topic: str) -> None:
+        """Send a record that nobody can read, so that the program asks for the topics that it needs for those."""
+        feeding.send_poison(self._run.cluster.connection(topology.OBSERVER_LANE), topic)
+        began = time.monotonic()
+
+        def remaining() -> str:
+            return "" if time.monotonic() - max(self.traffic.news_at, began) > _DEAD_LETTER_S else "no dead letter"
+
+        with suppress(WorkloadError, DeadlineError):  # it crashes, which a battery will report
+            self.wait("a dead letter", remaining, START_S)
