@@ -130,6 +130,12 @@ class Memberships:
             mine = (each for each in self._members.values() if each.process == process)
             return {share for each in mine if self.protocols.get(each.group) != CONNECT for share in each.shares}
 
+    def assigned_topics(self) -> set[str]:
+        """Return the topics of which any member has a partition."""
+        with self._lock:
+            consumers = (member for member in self._members.values() if self.protocols.get(member.group) != CONNECT)
+            return {topic for member in consumers for topic, _ in member.shares}
+
     def by_worker(self) -> dict[int, set[Share]]:
         """Return the partitions and tasks of each worker whose process has an assignment, even an empty one."""
         found: dict[int, set[Share]] = {}

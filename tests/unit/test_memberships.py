@@ -44,6 +44,7 @@ def test_connect_assigns_tasks_step_by_step():
     sync(groups, SECOND, "connect", connect({"copy": [1]}))
     assert groups.by_worker() == {0: {("copy", 0)}, 1: {("copy", 1)}}
     assert (groups.of_process(FIRST), groups.delay_s) == (set(), 0)  # tasks are no partitions
+    assert groups.assigned_topics() == set()
     groups.ended(FIRST)
     sync(groups, SECOND, "connect", connect({}, delay_ms=300_000))
     assert (groups.by_worker(), groups.delay_s) == ({1: {("copy", 1)}}, 300)
@@ -61,6 +62,7 @@ def test_a_partition_that_another_member_gets_is_lost():
     sync(groups, FIRST, "consumer", b"\0\1" + lists({"in": [0, 1]}))
     sync(groups, SECOND, "consumer", b"\0\1" + lists({"in": [1]}))
     assert groups.by_worker() == {0: {("in", 0)}, 1: {("in", 1)}}
+    assert groups.assigned_topics() == {"in"}
 
 
 @pytest.mark.parametrize("protocol", ["sr", "consumer", "connect"])

@@ -95,7 +95,8 @@ def check_publications(start: Start, logs: Path) -> None:
     if refused:
         listed = ", ".join(publication for _, publication in refused)
         says = f"only a superuser may publish all tables, so onceproof now creates {listed} (database/publication)"
-        raise NeedsDatabase(says, replace(start, dependencies=tuple(dependencies.items())))
+        slots = max(start.slots, sum(len(spec.publications) for spec in dependencies.values()))  # each has a reader
+        raise NeedsDatabase(says, replace(start, dependencies=tuple(dependencies.items()), slots=slots))
 
 
 def _new_login(spec: DependencySpec, log: Path) -> str:

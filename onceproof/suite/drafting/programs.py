@@ -82,6 +82,8 @@ class Readiness:
             return "its group is rebalancing"
         if self._program.seeks_group and not (traffic.fetched or is_silent):
             return "it has a group, but reads no topic"
+        if not (self._must_listen or traffic.fetched) and self._is_computing and now - self._began < _COMPUTING_MAX_S:
+            return "it listens, but is still computing"  # as a Connect worker does before it joins its group
         return "it is still starting" if now - max(self._changed_at, traffic.news_at) < SETTLED_S else ""
 
     def _measure_processor(self, now: float) -> None:

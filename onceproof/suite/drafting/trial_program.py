@@ -127,8 +127,7 @@ class TrialProgram:
         found: dict[Partition, int] = {}
         cluster = self._context.cluster
         committed = self._tracker.usage.committed
-        assigned = {topic for shares in self._tracker.memberships.by_worker().values() for topic, _ in shares}
-        uncommitted = assigned - {topic for _, topic in committed}
+        uncommitted = self._tracker.memberships.assigned_topics() - {topic for _, topic in committed}
         for group in {group for group, _ in committed}:
             topics = uncommitted | {topic for other, topic in committed if other == group}
             connection = cluster.connection(topology.OBSERVER_LANE)

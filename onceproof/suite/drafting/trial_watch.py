@@ -110,7 +110,8 @@ class TrialWatch:
         """Return a hint at a server that the program has looked for in vain; empty if there is none."""
         app = self._run.plan.scenario.app
         tried = self._run.history.events().of(Connecting, outcome="no-listener")
-        absent = [event.address for event in tried if listening.split(event.address)[1] not in self._offers.ports]
+        known = {*self._offers.ports, *self.footprint.listens}  # a script may wait for the port of its own program
+        absent = [event.address for event in tried if listening.split(event.address)[1] not in known]
         if app is None or not absent:
             return ""
         return (
@@ -182,7 +183,7 @@ class TrialWatch:
 
     def assigned(self) -> set[str]:
         """Return the topics that a group has assigned."""
-        return {topic for shares in self._tracker.memberships.by_worker().values() for topic, _ in shares}
+        return self._tracker.memberships.assigned_topics()
 
     def read_topics(self) -> list[str]:
         """Return the topics that may be inputs. A program may also read its own output, before it goes to its input."""
