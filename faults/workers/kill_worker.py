@@ -180,14 +180,12 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     tracker = context.workers.tracker
     mains = aimed_outputs(pipeline.sinks, tracker.usage.written if tracker else ())
     stage = pipeline.stage_of(worker)
-    if pipeline.expectation.episodes and stage.name and (pipeline.takes_calls or len(pipeline.stages) > 1):
-        if stage.reads:
-            return _aiming.at_request(context, fault, worker, "ShareAcknowledge" if stage.share else "OffsetCommit")
+    is_of_system = pipeline.expectation.episodes and stage.name and (pipeline.takes_calls or len(pipeline.stages) > 1)
+    if is_of_system and stage.reads:
+        return _aiming.at_request(context, fault, worker, "ShareAcknowledge" if stage.share else "OffsetCommit")
+    if is_of_system:
         mains = [sink for sink in mains if sink.name in stage.writes] if stage.writes else mains[:1]
-        if not any(sink.traits.log for sink in mains):
-            context.workers.kill(worker)
-            return ""
-    elif stage.serves and not any(sink.traits.log for sink in mains):  # requests are under way at any moment
+    if (is_of_system or stage.serves) and not any(sink.traits.log for sink in mains):  # work is under way at any moment
         context.workers.kill(worker)
         return ""
     feeds_a_stage = set(pipeline.read_topics) & set(pipeline.topics) - set(pipeline.stage_of(worker).reads)
