@@ -101,6 +101,36 @@ def test_a_dual_write_loses_the_records_of_requests_that_got_no_response(chaos):
     assert lost.count == broken.count  # the query counts the program's own rows
 
 
+@pytest.mark.replayed
+def test_a_topic_that_two_programs_read_is_complete(chaos):
+    script = Path(__file__).with_name("forwards.py")
+    api = {
+        "command": ["{python}", str(SHOP / "gateway.py"), "wait"],
+        "env": {"KAFKA_BOOTSTRAP_SERVERS": "{bootstrap}"},
+        "reads": ["api"],
+        "writes": ["placed"],
+    }
+    readers = {
+        name: {
+            "command": ["{python}", str(script), "{bootstrap}", name],
+            "reads": ["placed"],
+            "writes": [name],
+            "group": name,
+        }
+        for name in ("paid", "reserved")
+    }
+    tables = {
+        "name": "two-readers",
+        "about": "Two programs, each with its own group, read what an API publishes.",
+        "app": {"names": "fixed", "transactional": False, "stages": {"gateway": api, **readers}},
+        "workload": {"records": 30, "records_per_s": 30, "partitions": 1},
+        "inputs": {"api": {"http": 8080, "samples": str(SHOP / "gateway.http"), "rename": ["value.id"]}},
+        "outputs": {"placed": {}, "paid": {}, "reserved": {}},
+    }
+    results = chaos.run(scenario.parse(tables, where="test"))
+    assert results.verdict == "valid", chaos.explain(results)
+
+
 @pytest.mark.long
 @pytest.mark.timeout(1_800)
 @pytest.mark.parametrize(("arguments", "plan", "finding", "fix"), MISTAKES.values(), ids=MISTAKES)

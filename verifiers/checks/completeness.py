@@ -17,8 +17,11 @@ in a topic that is not compacted is one for every reader, and the partition is c
 Ledger mode does not read the input topic, so the batches alone decide whether its partitions are complete.
 """
 
+from collections.abc import Iterable
+
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.grouping import grouped
 from onceproof.verifiers.evidence import incomplete_partitions
 from onceproof.verifiers.evidence.check import LOG, OFFSETS_TOPIC, Check, Judged, Limit, Reason, Tables, counted, rows
 
@@ -62,6 +65,11 @@ def _reason(code: str, says: str, *partitions: tuple[str, int]) -> Reason:
     return Reason(kind="indeterminate", code=code, says=says, partitions=partitions)
 
 
+def _listed(offsets: Iterable[tuple[tuple[str, int], int]]) -> dict[tuple[str, int], str]:
+    """Return the different offsets of each partition as a text."""
+    return {place: " and ".join(map(str, sorted(set(found)))) for place, found in grouped(offsets).items()}
+
+
 def _positions(tables: Tables) -> list[Reason]:
     """Return reasons if the group's committed offsets are not the last ones in its log, or if that log was compacted.
 
@@ -69,9 +77,14 @@ def _positions(tables: Tables) -> list[Reason]:
     missing, on which other checks rely.
     """
     place = F.struct("offset", "position")
-    last = tables.all_commits.where("fate = 'visible'").groupBy("topic", "partition").agg(F.max(place).alias("last"))
-    in_log = {(row["topic"], row["partition"]): row["last"]["position"] for row in rows(last)}
-    shown = tables.snapshot.committed
+    visible = tables.all_commits.where("fate = 'visible'")
+    last = visible.groupBy("topic", "partition", "group_id").agg(F.max(place).alias("last"))
+    in_log = _listed(((row["topic"], row["partition"]), row["last"]["position"]) for row in rows(last))
+    # A partition that several groups read has the ranges of each, and no single offset.
+    pending = [
+        ((span.topic, span.partition), span.first) for span in tables.snapshot.ranges or () if span.state == "pending"
+    ]
+    shown = _listed([*tables.snapshot.committed.items(), *(pair for pair in pending if pair[0] in in_log)])
     gone = tables.gone_from("__consumer_offsets")
     compacted = f"the group's log was compacted: {counted(gone, 'of its records is|are')} gone"
     reasons = [_reason("group-log-compacted", compacted)] if gone else []
