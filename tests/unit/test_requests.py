@@ -257,6 +257,13 @@ def test_on_a_loop_the_first_program_is_the_one_whose_inputs_are_right(in_folder
     assert first_program(pipeline_of(stages=LOOP), differences) == program
 
 
+def test_a_request_that_has_left_nothing_on_a_loop_was_lost_where_it_came_in(in_folder, tmp_path):
+    differences = [Difference(output=output, cls="lost") for output in ("placed", "paid", "reserved")]
+    assert first_program(pipeline_of(stages=LOOP), differences, has_left_nothing=True) == "orders"
+    early = {"stored": [], "left_nothing": True}
+    assert causes_of(tmp_path, "lost", early, reads=("input",)) == ["response-before-write"]
+
+
 def test_no_first_program_is_named_among_two_branches_or_without_stages(in_folder):
     lost = {output: Difference(output=output, cls="lost") for output in ("placed", "paid", "reserved")}
     assert first_program(pipeline_of(stages=DIAMOND), [lost["paid"], lost["reserved"]]) == ""

@@ -1,5 +1,6 @@
 """What a finding says about the requests of an episode, and about the program in which its damage began."""
 
+from collections import Counter
 from collections.abc import Collection, Sequence
 from typing import Any
 
@@ -49,9 +50,21 @@ def _holds(row: Effect, record: Effect) -> bool:
     )
 
 
-def first_program(pipeline: Pipeline, differences: Sequence[Difference]) -> str:
-    """Return the only program that has written something else, although all that it reads is as in the standard."""
+def has_left_nothing(standard: Standard, copy: Copy, differences: Sequence[Difference]) -> bool:
+    """Return whether an episode lacks all that its steps write, also to the outputs that are waived."""
+    missing = Counter(effect for difference in differences for effect in difference.missing)
+    unwritten = (LINKS, *standard.responses, *standard.reads)
+    written = Counter(effect for effect in standard.beginnings[copy.length] if effect.output not in unwritten)
+    return bool(written) and written <= missing
+
+
+def first_program(pipeline: Pipeline, differences: Sequence[Difference], *, has_left_nothing: bool = False) -> str:
+    """Return the only program that has written something else, although all that it reads is as in the standard.
+
+    On a loop, each program may read something that differs. If nothing was written, it began where the request came in.
+    """
     differing = {difference.output for difference in differences}
     affected = [stage for stage in pipeline.stages if differing.intersection(stage.writes)]
-    first = [stage.name for stage in affected if differing.isdisjoint(stage.reads)] or [s.name for s in affected]
-    return first[0] if len(first) == 1 and len(pipeline.stages) > 1 else ""
+    first = [stage for stage in affected if differing.isdisjoint(stage.reads)]
+    first = first or [stage for stage in affected if has_left_nothing and stage.serves] or affected
+    return first[0].name if len(first) == 1 and len(pipeline.stages) > 1 else ""

@@ -88,8 +88,7 @@ class _Teller:
             : self._tables.samples_max
         ]
         says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
-        pipeline = self._tables.pipeline
-        programs = {episode_calls.first_program(pipeline, self._differences[copy.episode]) for copy, _ in damages}
+        programs = {self._first_program(copy) for copy, _ in damages}
         if named := sorted(programs - {""}):
             says += f"; the first program whose effects differ is {' or '.join(named)}"
         return Finding(
@@ -102,6 +101,14 @@ class _Teller:
             reproduced=sum(bool(difference.steps) for _, difference in damages),
         )
 
+    def _has_left_nothing(self, copy: Copy) -> bool:
+        return episode_calls.has_left_nothing(self._standard, copy, self._differences[copy.episode])
+
+    def _first_program(self, copy: Copy) -> str:
+        pipeline = self._tables.pipeline
+        differences = self._differences[copy.episode]
+        return episode_calls.first_program(pipeline, differences, has_left_nothing=self._has_left_nothing(copy))
+
     def _sample(self, copy: Copy, difference: Difference, *, is_told: bool) -> Sample:
         _, index, offset = self._inputs[copy.episode, next(iter(difference.steps), copy.length - 1)]
         sample = nowhere(self._tables, difference.output, f"episode {copy.episode}")
@@ -112,7 +119,8 @@ class _Teller:
             if source.traits.called and source.kind != SQL:
                 differing = {other.output for other in others}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
-            if program := episode_calls.first_program(self._tables.pipeline, self._differences[copy.episode]):
+                sample["request"]["left_nothing"] = self._has_left_nothing(copy)
+            if program := self._first_program(copy):
                 sample["program"] = program
             retried = " A request was sent again." if copy.retried else ""
             sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {self._how(copy, index)}.{retried}"

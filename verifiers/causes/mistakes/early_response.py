@@ -12,9 +12,11 @@ def _finding(run: Run, finding: Finding) -> Episode | None:
         output = finding.samples[0]["topic"]
         return f"The response came too early: {in_words(request)} has nothing in {output}, and no row in any table."
 
-    if run.pipeline.read_topics:  # it may have been lost further on
-        return None
-    return explained(finding, lambda request: request["outcome"] == "acknowledged" and not request["stored"], says)
+    def fits(request: Request) -> bool:
+        may_be_lost_further_on = run.pipeline.read_topics and not request.get("left_nothing")
+        return request["outcome"] == "acknowledged" and not (request["stored"] or may_be_lost_further_on)
+
+    return explained(finding, fits, says)
 
 
 MISTAKE = Mistake(
