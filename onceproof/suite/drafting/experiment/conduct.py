@@ -9,6 +9,7 @@ from itertools import islice
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.episodes import copies, outcome, standard, words
 from onceproof.harness.episodes.copies import Copy, Mode
+from onceproof.harness.episodes.effect import LINKS
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
@@ -242,12 +243,9 @@ class Experimenter:
             renaming, self._original.before, Promises(waivers=self._waivers), began_s=self._original.began_s
         )
         now, earlier = (reader.read(look, episodes).of_episodes for look in (self._last, then))
-        if any(
-            effect.output and effect not in earlier.get(episode, ())
-            for episode, effects in now.items()
-            for effect in effects
-        ):
-            raise EffectsCameLate("it writes some effects late")
+        new = (effect for episode, effects in now.items() for effect in set(effects) - set(earlier.get(episode, ())))
+        if late := sorted({effect.output for effect in new} - {LINKS}):
+            raise EffectsCameLate(f"it writes some effects late, in {words.listed(late)}")
 
     def _send_load(self, fields: Fields, *, spreads: bool) -> tuple[Load, int]:
         """Return the load, and how many inputs a second a run may send."""
