@@ -19,14 +19,17 @@ def lines(finding: Finding) -> list[str]:
     steps = episode["steps"]
     head = f"{sample['where'].capitalize()}, with the ids of the samples. " if steps else ""
     table = _columns([["output", "expected", "found"], *episode["effects"]])
-    return [head + episode["faults"], *(f"  {line}" for line in (*_steps(steps), *table))]
+    listed = _steps(steps, with_outcomes="request" in sample)
+    return [head + episode["faults"], *(f"  {line}" for line in (*listed, *table))]
 
 
-def _steps(steps: Sequence[Sequence[str]]) -> Iterator[str]:
+def _steps(steps: Sequence[Sequence[str]], *, with_outcomes: bool) -> Iterator[str]:
     first_marked = next((index for index, step in enumerate(steps) if step[-1]), 0)
     first = max(0, min(first_marked - 2, len(steps) - _STEPS_MAX))
-    for number, sample, _, remark in steps[first : first + _STEPS_MAX]:
+    for number, sample, place, remark in steps[first : first + _STEPS_MAX]:
         text = sample if len(sample) <= _STEP_WIDTH else f"{sample[: _STEP_WIDTH - 1]}…"
+        if with_outcomes and place:
+            text += f" ({place})"
         yield f"{number:>2}  {text}" + (f"  <- {remark}" if remark else "")
     if len(steps) > _STEPS_MAX:
         yield "    (the report has all steps)"

@@ -330,6 +330,7 @@ REJECTED = {"outcome": "rejected with 409"}
 # The cause, the class of a finding, how its request differs from that one, and a change that rules the cause out.
 CAUSES = [
     ("dual-write", "lost", {}, {"is_topic": False}),
+    ("dual-write", "lost", {**UNANSWERED, "outbox": "orders"}, {"outcome": "acknowledged"}),
     ("dual-write", "phantom", {**UNANSWERED, "stored": []}, REJECTED),
     ("outbox-marked-before-send", "lost", {"outbox": "outbox"}, {"outbox": ""}),
     ("response-before-write", "lost", {"stored": []}, UNANSWERED),

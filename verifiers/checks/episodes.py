@@ -229,13 +229,13 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
     follows = run.standard.follows
     if count := sum(copy.ending == "unknown" and bool(follows[copy.length - 1]) for copy in run.copies):
         says = (
-            f"{counted(count, 'request has|requests have')} failed after an earlier one for the same id; if that is "
+            f"{counted(count, 'request|requests has|have')} failed after an earlier one for the same id; if that is "
             "because the program has forgotten the earlier one, only a GET among the samples would show it"
         )
         yield Limit(kind="blind-spot", says=says)
     if count := run.outcome.other_endings:
         says = (
-            f"{counted(count, 'episode has|episodes have')} an ending of [episodes.endings], so only their duplicates "
+            f"{counted(count, 'episode|episodes has|have')} an ending of [episodes.endings], so only their duplicates "
             "and the invariants are checked; invariants also take the place of the totals that episodes share"
         )
         yield Limit(kind="waiver", says=says)

@@ -28,7 +28,7 @@ def facts(
     `stored` has the tables that hold its effects as they should, and `outbox` one of them that has its record too.
     """
     step = next(iter(difference.steps), copy.length - 1)
-    rows = [effect for effect in standard.added_by(step) if effect.output in tables]
+    rows = [effect for effect in (*standard.added_by(step), *standard.removed_by(step)) if effect.output in tables]
     rows = [row for row in rows if row.output not in (LINKS, *standard.responses, *standard.reads, *differing)]
     holding = (row.output for row in rows if any(_holds(row, record) for record in difference.missing))
     return {

@@ -11,7 +11,8 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
     def fits(request: Request) -> bool:
         if finding.cls == "phantom":
             return bool(request["is_topic"] and not request["outcome"].startswith("rejected"))
-        return bool(request["is_topic"] and request["stored"] and not request["outbox"])
+        may_have_relay = request["outbox"] and request["outcome"] == "acknowledged"  # no response waits for a relay
+        return bool(request["is_topic"] and request["stored"] and not may_have_relay)
 
     def says(request: Request) -> str:
         topic = finding.samples[0]["topic"]
@@ -19,9 +20,7 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
             return (
                 f"This is a dual write: {in_words(request)} has a record in {topic}, but its rows were not committed."
             )
-        return (
-            f"This is a dual write: {in_words(request)} has rows in {request['stored'][0]}, but no record in {topic}."
-        )
+        return f"This is a dual write: {in_words(request)} has changed {request['stored'][0]}, but has no record in {topic}."
 
     return explained(finding, fits, says)
 

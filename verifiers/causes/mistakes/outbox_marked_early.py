@@ -14,6 +14,8 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
             f"{finding.samples[0]['topic']}, although {request['outbox']} looks as it does when that was sent."
         )
 
+    if not any(sample.get("request", {}).get("outcome") == "acknowledged" for sample in finding.samples):
+        return None  # the responses have waited for the send
     return explained(finding, lambda request: request["is_topic"] and request["stored"] and request["outbox"], says)
 
 
