@@ -20,7 +20,8 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
             return (
                 f"This is a dual write: {in_words(request)} has a record in {topic}, but its rows were not committed."
             )
-        return f"This is a dual write: {in_words(request)} has changed {request['stored'][0]}, but has no record in {topic}."
+        table = request["stored"][0]
+        return f"This is a dual write: {in_words(request)} has changed {table}, but has no record in {topic}."
 
     return explained(finding, fits, says)
 
