@@ -31,9 +31,10 @@ def _own_ids(items: Items, common: Collection[Column]) -> Iterator[tuple[Column,
                     yield (name, path), item.owner, generated
 
 
-def follow_ids(items: Items, common: Collection[Column]) -> None:
+def follow_ids(items: Items, common: Collection[Column] | None) -> None:
     """Give each item without a token the episode with which it shares a generated id.
 
+    Unless the `common` fields are known, they are looked for in each round, also among the items of the last one.
     An id may have several episodes, as when a counter in memory starts again. Equal items then go to each of them in
     turn, the latest first, so that one lacks an item only if there are too few for all.
     """
@@ -41,7 +42,7 @@ def follow_ids(items: Items, common: Collection[Column]) -> None:
         (name, item) for name, of_output in items.items() for item in of_output if item.ids and not item.episodes
     ]
     while waiting:
-        owners = owners_of_ids(items, common)
+        owners = owners_of_ids(items, common_fields(items) if common is None else common)
         turns = Counter[tuple[str, str, str]]()
         for name, item in waiting:
             episodes = set()

@@ -164,7 +164,7 @@ class EffectReader:
                     self._hide_numbers(item, targets)
                 if codes:
                     _hide_codes(item, codes)
-        links.follow_ids(items, self._common_fields(items))
+        links.follow_ids(items, self._common)
         return items
 
     def _common_fields(self, items: Items) -> set[Column]:

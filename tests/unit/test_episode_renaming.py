@@ -16,6 +16,8 @@ from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import unmarked
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.masking import Masking, Traces
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.written import Written
@@ -174,3 +176,15 @@ def test_a_lag_of_one_that_stays_is_not_waited_for(monkeypatch, lag, is_awaited)
 def test_a_value_is_not_renamed_if_its_column_is_too_narrow(width, fits):
     table = Written(name="cards", items=[{"card": "****7844", "holder": "A"}], widths={"card": width, "holder": 1})
     assert fits_columns(renaming_of("****7844"), [table]) == fits
+
+
+def test_the_id_of_a_process_leads_no_record_of_another_episode_to_this_one():
+    renaming = renaming_of("A-1")
+    process = str(uuid.uuid4())
+    sagas = [str(uuid.uuid4()) for _ in range(3)]
+    begun = [{"key": saga, "value": ids_of(renaming, episode)[0]} for episode, saga in enumerate(sagas)]
+    answered = [{"key": saga, "value": {"process": process}} for saga in sagas]
+    outputs = [Written(name="begun", items=begun), Written(name="answered", items=answered)]
+    effects = EffectReader(renaming, [], Promises(), began_s=time.time()).read(outputs, 2)
+    for episode in (0, 1):
+        assert [effect.output for effect in effects.of_episodes[episode] if effect.output] == ["begun", "answered"]
