@@ -150,6 +150,7 @@ nav:
       - Frameworks: results/frameworks.md
       - Sinks into lakes: results/lakes.md
       - Client libraries: results/clients.md
+      - Public services: results/services.md
       - Which bugs a hunt finds: results/hunts.md
       - Benchmarks: results/bench.md
       - A sample analysis: results/sample-analysis/analysis.md
