@@ -1,7 +1,7 @@
 """Flatten a row or a record into the masked text of each field that is not waived."""
 
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import lru_cache
@@ -11,6 +11,7 @@ from onceproof.harness.episodes.effect import GENERATED_ID, SHARED, TIME, field_
 from onceproof.harness.episodes.fields import nested_json
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.record.written import Written
 
 _CONSTANTS = {None: "null", True: "true", False: "false"}
 _DIGITS_OF_A_DOUBLE = 12
@@ -82,7 +83,7 @@ class Flattener:
         if self._is_waived(path):
             return
         if isinstance(value, bytes):
-            value = _text_of_bytes(value)
+            value = text_of_bytes(value)
         if isinstance(value, str):
             value = nested_json(value) or value
         if isinstance(value, dict | list) and self._is_time_in_parts(value):
@@ -112,6 +113,14 @@ class Flattener:
         return self._masking.mask(text, Traces()) == TIME
 
 
+def with_bytes(output: Written) -> Iterator[Mapping[str, Any]]:
+    """Yield the items with the bytes of each `bytea`, whose hexadecimal form would hide the ids in it."""
+    binary = [column for column, of_type in output.types.items() if of_type == "bytea"]
+    for item in output.items:
+        texts = ((column, item[column]) for column in binary if str(item.get(column)).startswith("\\x"))
+        yield {**item, **{column: bytes.fromhex(text[2:]) for column, text in texts}} if binary else item
+
+
 def _text(value: Any) -> str:
     if isinstance(value, str):
         return value
@@ -139,7 +148,7 @@ def compared_places(double: Decimal) -> int:
     return max(_PLACES_MIN, _DIGITS_OF_A_DOUBLE - 1 - max(0, double.adjusted()))
 
 
-def _text_of_bytes(data: bytes) -> str:
+def text_of_bytes(data: bytes) -> str:
     """Return bytes so that the ids in them can be found."""
     if len(data) == _UUID_BYTES and not data.isascii() and not re.search(rb"\d{9}", data):  # some UUIDs are UTF-8
         return data.hex()

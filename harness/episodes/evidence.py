@@ -19,6 +19,7 @@ from typing import Any
 from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.codecs.encoders import json_text
+from onceproof.harness.episodes.cells import text_of_bytes
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import LINKS, SHARED, Effect
 from onceproof.harness.episodes.reading import Effects
@@ -68,7 +69,15 @@ def write_outputs(folder: Path, outputs: Iterable[Written], redact: Callable[[st
     for output in outputs:
         view = re.sub(r"[^A-Za-z0-9]", "_", output.name).lstrip("_")[:200]
         with (folder / OUTPUTS / f"{view}.jsonl").open("a") as file:
-            file.writelines(f"{redact(json_text(item))}\n" for item in output.items)
+            file.writelines(f"{redact(json_text(_without_bytes(item)))}\n" for item in output.items)
+
+
+def _without_bytes(value: Any) -> Any:
+    if isinstance(value, Mapping):
+        return {name: _without_bytes(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return list(map(_without_bytes, value))
+    return text_of_bytes(value) if isinstance(value, bytes) else value
 
 
 def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterator[dict[str, Any]]:

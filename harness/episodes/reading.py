@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from onceproof.harness.episodes import links, numbers
-from onceproof.harness.episodes.cells import Flattener, Item
+from onceproof.harness.episodes.cells import Flattener, Item, with_bytes
 from onceproof.harness.episodes.effect import (
     GENERATED_ID,
     REPEATED,
@@ -127,7 +127,7 @@ class EffectReader:
         found = {}
         for output in outputs:
             flattener = Flattener(output.name, self._masking, self.promises.waivers)
-            items = [flattener.item(content, _key_fields(output)) for content in output.items]
+            items = [flattener.item(content, _key_fields(output)) for content in with_bytes(output)]
             for item, place in zip(items, output.places, strict=False):
                 item.place = place
             for item, episode in zip(items, map(self.renaming.episode_of, output.marks), strict=False):

@@ -12,6 +12,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from onceproof.harness.episodes import evidence
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import unmarked
 from onceproof.harness.episodes.fields import Step, list_fields
@@ -188,3 +189,17 @@ def test_the_id_of_a_process_leads_no_record_of_another_episode_to_this_one():
     effects = EffectReader(renaming, [], Promises(), began_s=time.time()).read(outputs, 2)
     for episode in (0, 1):
         assert [effect.output for effect in effects.of_episodes[episode] if effect.output] == ["begun", "answered"]
+
+
+def test_an_id_inside_a_bytea_leads_to_its_episode():
+    renaming = renaming_of("A-1")
+    rows = [{"payload": "\\x" + json.dumps({"id": ids_of(renaming, episode)[0]}).encode().hex()} for episode in (0, 1)]
+    table = Written(name="outbox", items=[*rows, {"payload": None}], is_table=True, types={"payload": "bytea"})
+    effects = EffectReader(renaming, [], Promises(), began_s=time.time()).read([table], 2).of_episodes
+    assert effects[0] == effects[1]
+    assert unmarked(effects[0][0].cells["payload.id"]) == "A-1"
+
+
+def test_bytes_are_stored_as_text_for_the_invariants(tmp_path):
+    evidence.write_outputs(tmp_path, [Written(name="outbox", items=[{"blob": b"A-1", "parts": [b"\xff"]}])], str)
+    assert json.loads((tmp_path / evidence.OUTPUTS / "outbox.jsonl").read_text()) == {"blob": "A-1", "parts": ["\xff"]}
