@@ -82,6 +82,7 @@ def test_brokers_are_replaced_whatever_their_port(name):
     ("given", "expected"),
     [
         ("KAFKA_HOST=k.invalid KAFKA_PORT=9096", "KAFKA_HOST=localhost KAFKA_PORT=9092"),
+        ("APP_KAFKA__HOST=k.invalid:9096", "APP_KAFKA__HOST=localhost:9092"),
         ("""KAFKA_BROKERS='["a:1","b:2"]'""", """KAFKA_BROKERS='["localhost:9092"]'"""),
         (
             "KAFKA_URL=SASL_SSL://b:1 KAFKA_SECURITY_PROTOCOL=SSL",

@@ -70,7 +70,7 @@ _HELP = CommandHelp(
     },
     headings={
         "what to write": "folder --for",
-        "your program": "program --stage --env --env-file --instances --port",
+        "your program": "program --stage --env --env-file --instances --port --topic",
         "its other servers": "--dependency --start --responses --kind --connections",
         "what seeds a run": "--before-start --after-start",
         "what you promise": "--guarantee --idempotent --yes --no --waive",

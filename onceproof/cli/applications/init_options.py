@@ -97,6 +97,14 @@ def add(init: argparse.ArgumentParser) -> None:
         type=_port,
         help="the port on localhost at which your program expects a broker (default: 9092 and other usual ports)",
     )
+    add_one(
+        "--topic",
+        action="append",
+        default=[],
+        type=_topic,
+        metavar="NAME",
+        help="a topic to create before your program starts, if its client never asks for it by name; may be repeated",
+    )
     compose_options.add(init)
     dependency_options.add(init)
     setup_options.add(init)
@@ -115,6 +123,14 @@ def _guarantee(text: str) -> tuple[str, str]:
     if guarantee not in _GUARANTEES:
         raise argparse.ArgumentTypeError(f"{text!r:.80}: allowed: {', '.join(_GUARANTEES)}, each also after OUTPUT=")
     return output, guarantee
+
+
+def _topic(text: str) -> str:
+    if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}", text):
+        raise argparse.ArgumentTypeError(
+            f"{text!r:.60}: allowed: up to 200 letters, digits, dots, hyphens and underscores"
+        )
+    return text
 
 
 def _port(text: str) -> int:
@@ -151,6 +167,7 @@ def start(options: argparse.Namespace) -> "Start":
         apis=tuple(apis),
         setup=setup_options.steps(options),
         preloaded=tuple(text.partition("=")[0] for text in setup_options.records(options)),
+        topics=tuple(getattr(options, "topic", ())),
         idempotent=getattr(options, "idempotent", False),
         stages=stages or services,
     )

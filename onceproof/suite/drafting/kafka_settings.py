@@ -53,9 +53,10 @@ def is_bare_host(name: str, value: str) -> bool:
     return is_host and bool(re.fullmatch(HOST, value)) and _names_brokers(name, value)
 
 
-def is_array(name: str, value: str) -> bool:
-    """Return whether a setting has brokers in an array, each of whose items must be a single address."""
-    return bool(re.fullmatch(_ARRAY, value)) and _names_brokers(name, value)
+def takes_no_list(name: str, value: str) -> bool:
+    """Return whether a setting has brokers in an array, or is named as one address. Neither takes a list as text."""
+    is_one = words_of(name).endswith(("host", "hostname", "addr")) and re.fullmatch(_ADDRESS, value)
+    return bool(is_one or re.fullmatch(_ARRAY, value)) and _names_brokers(name, value)
 
 
 def redirect(name: str, value: str, brokers: str) -> str:

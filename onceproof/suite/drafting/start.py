@@ -54,6 +54,7 @@ class Start:
     Several programs are `stages`, of which only the command, the variables and the `service` of `compose` count. It
     then has no command itself.
     Unless it `has_driver` for PostgreSQL, none is offered to it.
+    `topics` must exist although it never asks for them.
     `slots` is how many replication slots an earlier trial had in the end.
     """
 
@@ -72,6 +73,7 @@ class Start:
     apis: tuple[Api, ...] = ()
     setup: tuple[SetupSpec, ...] = ()
     preloaded: tuple[str, ...] = ()
+    topics: tuple[str, ...] = ()
     unwatched: tuple[str, ...] = ()
     idempotent: bool = False
     can_redirect: bool = False
@@ -248,11 +250,11 @@ def _is_option(name: str, value: str) -> bool:
 
 
 def _redirect_values(start: Start) -> Start:
-    """A program that wants a broker's host alone, or an array, cannot take `{bootstrap}`, so it gets a fixed port."""
+    """A program that wants one host, one address or an array cannot take `{bootstrap}`, so it gets a fixed port."""
     hosts = [name for name, value in start.settings() if kafka_settings.is_bare_host(name, value)]
     ports = [re.sub(r"host(name)?$", "port", words_of(name)) for name in hosts]
-    has_array = any(kafka_settings.is_array(name, value) for name, value in start.settings())
-    port = start.port or (USUAL_PORTS[0] if hosts or has_array else None)
+    needs_one = any(kafka_settings.takes_no_list(name, value) for name, value in start.settings())
+    port = start.port or (USUAL_PORTS[0] if hosts or needs_one else None)
     brokers = f"localhost:{port}" if port else "{bootstrap}"
 
     def redirect(name: str, value: str) -> str:

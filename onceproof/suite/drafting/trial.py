@@ -158,7 +158,7 @@ class _Trial:
         if databases.of_cluster(run.plan) or self._start.names("database_file"):
             self._database = databases.url(run.plan, run.cluster, run.folder)
         named_topics = [given.topic for given in samples if given.topic and given.records]
-        self.watch.admit(named_topics)
+        self.watch.admit([*named_topics, *self._start.topics])
         self._instances.prepare()
         urls = {given.topic: self._url_for_sql(given) for given in samples if given.transactions}
         self._start_programs(samples)
@@ -202,6 +202,8 @@ class _Trial:
         seen = self._observation(inputs, preloaded.keys(), experiment, program)
         self.watch.check_servers()
         self._say(f"it writes {', '.join(seen.written) or 'no topic and no table'}")
+        if not (topics or self.watch.traffic.written):
+            self._say(f"it has used no topic: {self.watch.why_no_topic()}")
         return seen
 
     def _new_program(self, topics: Sequence[str]) -> TrialProgram:

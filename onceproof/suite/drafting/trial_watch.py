@@ -203,6 +203,12 @@ class TrialWatch:
             return "its group is rebalancing"
         return "it is still asking for new topics" if time.monotonic() - traffic.news_at < SETTLED_S else ""
 
+    def why_no_topic(self) -> str:
+        """Return why a program that takes calls may have written to no topic."""
+        if not self._tracker.usage.connected:
+            return self._hint()
+        return f"if it expects one to exist, add --topic NAME; its log has: {last_error(self.log)}"
+
     def _hint(self) -> str:
         if self.traffic.asked:
             return f"it has asked for {', '.join(self.traffic.asked)}, but fetches none of them"

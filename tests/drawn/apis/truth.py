@@ -2,7 +2,7 @@
 
 dropped    a write was committed or acknowledged, but a part of it is missing, and no outbox still holds it
 repeated   the API promises idempotence, and has committed two attempts of one request
-wrong      an event was published without the commit of any attempt, or its first copy came after that of a later version
+wrong      an event was published that no attempt has committed, or its first copy came after that of a later version
 """
 
 from tests.drawn.truth import Truth
