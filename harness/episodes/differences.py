@@ -175,15 +175,38 @@ class EpisodeJudge:
         if any(effect not in expected for effect in extra):
             yield self._changed(Difference(output=output, cls="wrong-aggregate", missing=missing, extra=extra), length)
             return
-        if missing:
-            steps = self._steps_writing(missing, length)
-            yield Difference(output=output, cls="lost", missing=missing, happened="dropped", steps=steps)
+        if lacking := self._without_repeats_of_standard(missing, length, actual):
+            steps = self._steps_writing(lacking, length)
+            may_be_repeats = all(effect in actual and self._may_be_repeat(effect) for effect in lacking)
+            doubt: Doubt = "guarantee" if may_be_repeats else ""
+            yield Difference(output=output, cls="lost", missing=lacking, happened="dropped", steps=steps, doubt=doubt)
         if extra:
             steps = self._steps_writing(extra, length)
             yield Difference(output=output, cls="duplicate", extra=extra, happened="repeated", steps=steps)
         if output not in self._tables and output not in self._promises.unordered:
             whole = ([effect for effect in effects if effect not in missing] for effects in (expected, actual))
             yield from _of_order(output, *whole)
+
+    def _may_repeat(self, output: str) -> bool:
+        return not self._is_state(output) and self._promises.guarantee(output) == "at-least-once"
+
+    def _without_repeats_of_standard(
+        self, missing: Sequence[Effect], length: int, actual: Sequence[Effect]
+    ) -> tuple[Effect, ...]:
+        """A relay may repeat a record of the standard too. That shows if one with more steps has it less often."""
+        longer = self._standard.beginnings[length + 1 :]
+
+        def is_repeat(effect: Effect) -> bool:
+            return any(0 < effects.count(effect) <= actual.count(effect) for effects in longer)
+
+        return tuple(effect for effect in missing if not (self._may_repeat(effect.output) and is_repeat(effect)))
+
+    def _may_be_repeat(self, effect: Effect) -> bool:
+        """Return whether a single step of the standard has written a record twice, and may do that by its guarantee."""
+        steps = range(self._standard.steps)
+        return self._may_repeat(effect.output) and any(
+            self._standard.added_by(step).count(effect) > 1 for step in steps
+        )
 
     def _changed(self, difference: Difference, length: int) -> Difference:
         """Classify a difference with effects that the episode should not have at all."""

@@ -171,4 +171,4 @@ def _has_later_effects(standard: Standard, copy: Copy, difference: Difference) -
 
 
 def _may_be_behind(difference: Difference) -> bool:
-    return difference.happened != "repeated" and difference.cls != "reordered"
+    return difference.happened != "repeated" and difference.cls != "reordered" and difference.doubt != "guarantee"

@@ -421,3 +421,18 @@ def test_a_response_that_goes_on_and_on_is_given_up_at_the_time_out(tmp_path):
         reply = HttpCallee("api", tmp_path, timeout_s=0.3).attempt(Request(method="GET", path="/events", headers={}), 0)
         server.join()
     assert (reply.outcome, reply.says) == ("unknown", "no whole response within 0.3 s")
+
+
+def test_a_repeat_in_the_standard_makes_no_other_episode_a_loss(tmp_path):
+    def handle(world, request):
+        world.memory["count"] = world.memory.get("count", 0) + 1
+        copies = 0 if world.is_hit("drops") else 2 if world.memory["count"] == repeats_at else 1
+        for _ in range(copies):
+            world.produce("placed", request.body["id"], request.body)
+        return 201, None
+
+    repeats_at = 0
+    api = drafted(tmp_path, handle, ORDER)
+    repeats_at = 2  # the request of the whole standard episode
+    assert api.findings() == {("placed", "guarantee")}
+    assert ("placed", "lost") in api.findings("drops")

@@ -13,6 +13,7 @@ from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.suite.drafting import learned
 from onceproof.suite.drafting.experiment.conduct import Experiment, Load
+from onceproof.suite.drafting.experiment.fit import without_marks
 from onceproof.suite.drafting.learned import Caused
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Question, Setting, waiver
@@ -33,7 +34,13 @@ def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Questi
         asked.add(found.differences[0].output)
         question, lenient = _of_difference(experiment.load, found, lenient)
         yield question
-    for output, totals in grouped((total.effect.output, total) for total in sorted(experiment.fit.wrong)).items():
+    of_copies = set(map(without_marks, experiment.load.judge(lenient)[0].known))
+    wrong = (
+        total
+        for total in sorted(experiment.fit.wrong)
+        if not (total.effect in of_copies and promises.guarantee(total.effect.output) == "at-least-once")  # a repeat
+    )
+    for output, totals in grouped((total.effect.output, total) for total in wrong).items():
         if output not in asked and not lenient.waives(output):
             yield Question(
                 name=output,

@@ -100,7 +100,7 @@ def _measure(original: Original, renaming: Renaming, before: Look, after: Look, 
     if varying := _varying_fields(own_effects(0), own_effects(1)):
         last, *earlier = read(varying)
     before_copies, after_samples, before_samples = (totals(effects.shared.items()) for effects in earlier)
-    own = [(_unmarked(effect), 1) for episode in range(COPIES) for effect in own_effects(episode)]
+    own = [(without_marks(effect), 1) for episode in range(COPIES) for effect in own_effects(episode)]
     by_samples = shared.moves(before_samples, after_samples)
     by_copies = shared.moves(before_copies, totals([*last.shared.items(), *own]))
     common = set(shared.moves(before_copies, totals(last.shared.items())))
@@ -136,7 +136,9 @@ def _varying_fields(one: Collection[Effect], other: Collection[Effect]) -> froze
     return frozenset(f"{output}.{field_of(path)}" for output, path, _ in differing if not sizes[output])
 
 
-def _unmarked(effect: Effect) -> Effect:
+def without_marks(effect: Effect) -> Effect:
+    """Return an effect of a copy as the samples themselves have it."""
+
     def plain(content: str) -> str:
         cells = effect._replace(content=content).cells
         return serialize({unmarked(path): unmarked(text) for path, text in cells.items()})
