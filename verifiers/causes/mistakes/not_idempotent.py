@@ -6,6 +6,7 @@ from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
 _SAYS = {
     "rewound": "The instances were stopped at {}, and read committed inputs again after their group was rewound.",
     "resent": "From {} on, some events were sent a second time, at new offsets.",
+    "retried": "From {} on, some requests were sent twice.",
 }
 
 
