@@ -194,16 +194,20 @@ class _Trial:
         self._refuse_late_slots()
         if not has_effects:
             self._use_database_in_state()
+        elif not self.watch.uses_topics and not is_patient:
+            self._say(f"the samples have reached no topic; waiting up to {_SETTLE_S[-1]:.0f} s for a slow relay")
+            self.watch.wait("the samples to reach a topic", self.watch.why_no_topic, _SETTLE_S[-1])
+            raise EffectsCameLate("it writes to its topics late")
         elif len(search.refused) < _REFUSALS_MAX:
             program.expect_no_exit(expects=True)
             experimenter.search()
             program.expect_no_exit(expects=False)
         experiment = experimenter.conclude(spreads=program.pace.is_quick)
+        for line in self.watch.exits():
+            self._say(line)
         seen = self._observation(inputs, preloaded.keys(), experiment, program)
         self.watch.check_servers()
         self._say(f"it writes {', '.join(seen.written) or 'no topic and no table'}")
-        if not (topics or self.watch.traffic.written):
-            self._say(f"it has used no topic: {self.watch.why_no_topic()}")
         return seen
 
     def _new_program(self, topics: Sequence[str]) -> TrialProgram:

@@ -5,7 +5,7 @@ The request proxy holds each question about a topic until that exists, so a prog
 
 import queue
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -203,11 +203,28 @@ class TrialWatch:
             return "its group is rebalancing"
         return "it is still asking for new topics" if time.monotonic() - traffic.news_at < SETTLED_S else ""
 
+    def exits(self) -> Iterator[str]:
+        """Yield a line for each program that has ended without a fault, and was started again."""
+        incarnations = self._instances.incarnations
+        for worker, program in enumerate(self._programs):
+            if incarnations.number(worker) > 1:
+                error = last_error(self.logs / f"worker-{worker}.1.log")
+                yield f"{program.name or 'the program'} has exited without any fault, and was started again: {error}"
+
+    @property
+    def uses_topics(self) -> bool:
+        """Whether any program has read or written a topic."""
+        return bool(self.traffic.written or self.traffic.fetched)
+
     def why_no_topic(self) -> str:
-        """Return why a program that takes calls may have written to no topic."""
+        """Return why a program that takes calls may have used no topic; empty if it has."""
+        if self.uses_topics:
+            return ""
         if not self._tracker.usage.connected:
             return self._hint()
-        return f"if it expects one to exist, add --topic NAME; its log has: {last_error(self.log)}"
+        return (
+            f"it has connected; if it expects its topic to exist, add --topic NAME; its log has: {last_error(self.log)}"
+        )
 
     def _hint(self) -> str:
         if self.traffic.asked:
