@@ -9,6 +9,8 @@ While the fault lasts, one row in each second is committed three seconds after t
 visible. An outbox relay that uses the highest number as its cursor never reads that row, and the run must report
 `lost`. A relay that deletes or marks the rows that it has sent, or that reads the database's log, sends the row late.
 That is not reported as `reordered`.
+
+If the input has SQL samples, eight of their transactions stay open for three seconds, while later ones commit.
 """
 
 from collections.abc import Iterator
@@ -30,7 +32,10 @@ from onceproof.harness.context.fault import (
 )
 from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.plans import odd_loads
-from onceproof.harness.record.events import HeldRowsCommitted, RowsCommittedLate
+from onceproof.harness.model.stores.store_traits import SQL
+from onceproof.harness.record.events import CallsDisturbed, HeldRowsCommitted, RowsCommittedLate
+
+_LATE_TRANSACTIONS = 8
 
 
 class LateCommitsSpec(FaultSpec):
@@ -49,7 +54,7 @@ class LateCommitsSpec(FaultSpec):
             return f"name: {self.name}: allowed only with an input that is a table (jdbc) and is not preloaded"
         if self.input is not None and self.input not in tables:
             return f"input: {self.input}; allowed: {', '.join(tables)}"
-        if expected.reference or expected.compare != "each":
+        if not expected.episodes and (expected.reference or expected.compare != "each"):
             return (
                 f"name: {self.name}: cannot be combined with a reference run or a model by key, since these depend on "
                 "the order of the rows"
@@ -76,6 +81,10 @@ class LateCommits:
     def inject(self, context: FaultContext, fault: PlannedFault[LateCommitsSpec]) -> Undo:
         """Let the generator hold rows back. The undo raises DeadlineError when the load had ended before."""
         processes, name = context.workers.processes, odd_loads.late_table(context.names.pipeline, fault.spec.input)
+        if any(source.name == name and source.kind == SQL for source in context.names.pipeline.sources):
+            processes.change_load(fault.id, name, "disturb-calls", how="late-commit", calls=_LATE_TRANSACTIONS)
+            processes.await_generator("the late transactions to be committed", CallsDisturbed, fault.id)
+            return lambda: None
         processes.change_load(fault.id, name, "hold-rows")
 
         @cache
@@ -89,7 +98,9 @@ class LateCommits:
     def missing(self, fault: PlannedFault[LateCommitsSpec], events: Events) -> str | None:
         """Return a message unless a row was committed after one with a higher number."""
         late = events.first(RowsCommittedLate, fault=fault.id)
-        return None if late and late.offsets else "no row was committed after one with a higher number"
+        of_samples = events.first(CallsDisturbed, fault=fault.id)
+        is_met = (late and late.offsets) or (of_samples and of_samples.calls)
+        return None if is_met else "no row was committed after one with a higher number"
 
 
 FAULT = LateCommits()

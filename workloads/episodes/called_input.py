@@ -14,7 +14,7 @@ from onceproof.workloads.episodes.call_log import CallLog, Entry
 from onceproof.workloads.episodes.caller import Callee, Caller, Disturbance, Result
 from onceproof.workloads.episodes.http_callee import TIMEOUT_S, HttpCallee
 from onceproof.workloads.episodes.script import is_sql
-from onceproof.workloads.episodes.sql_callee import SqlCallee
+from onceproof.workloads.episodes.sql_callee import SqlCallee, committed_late
 from onceproof.workloads.load import Record
 from onceproof.workloads.processes.streams import Stream
 
@@ -76,6 +76,7 @@ class CalledInput:
         if disturbing is not None:
             disturbing.wanted -= 1
             disturbing.running += 1
+            prepared = committed_late(prepared) if disturbing.how == "late-commit" else prepared
 
         def on_result(result: Result) -> None:
             stored(not result.ending)

@@ -15,7 +15,7 @@ from typing import Any, Literal, Protocol
 from onceproof.harness.episodes.copies import Ending
 from onceproof.harness.episodes.fields import Step
 
-Disturbance = Literal["", "hang-up", "repeat"]
+Disturbance = Literal["", "hang-up", "repeat", "late-commit"]
 AT_ONCE_MAX = 16
 _UNREACHED_S = 120.0  # a restart may take so long
 _RETRIES_S = 20.0
@@ -92,7 +92,7 @@ class Caller:
     def _call(self, call: Any, turn: int, usual: int | None, how: Disturbance) -> Result:
         if how == "repeat":
             return self._repeat(call, turn, usual)
-        nth = next(self._disturbed) if how else None
+        nth = next(self._disturbed) if how == "hang-up" else None
         hang_up_s = None if nth is None else self._usual_s * (nth % _HANG_UPS) / _HANG_UPS
         reply = self.reach(call, turn, hang_up_s)
         ending = _ending(reply, usual)

@@ -1,6 +1,7 @@
 """Execute the transactions of an input in its PostgreSQL, which is reached past all faults."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Literal
 
 from onceproof.harness.context import sql_session
@@ -9,12 +10,18 @@ from onceproof.harness.episodes.sql import transactions
 from onceproof.harness.episodes.sql.transactions import Statements
 from onceproof.workloads.episodes.caller import Reply
 
+_LATE_S = 3
 _OUTCOMES: Mapping[str, Literal["answered", "rejected", "unsent", "unknown"]] = {
     "done": "answered",
     "refused": "rejected",
     "not-done": "unsent",
     "unknown": "unknown",
 }
+
+
+def committed_late(statements: Statements) -> Statements:
+    """Return a transaction that stays open for some seconds after its last statement."""
+    return replace(statements, bodies=[*statements.bodies, f"SELECT pg_sleep({_LATE_S})"])
 
 
 class SqlCallee:

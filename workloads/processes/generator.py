@@ -183,8 +183,10 @@ class Generator:
         from onceproof.workloads.episodes.called_input import Disturbing
 
         self._disturbings.append(Disturbing(fault=command["fault"], how=command["how"], wanted=command["calls"]))
-        for called in (called for called in self._called.values() if called.source["kind"] != SQL):
-            called.disturbings.append(self._disturbings[-1])
+        for name, called in self._called.items():
+            is_meant = name == command["source"] if command["source"] else called.source["kind"] != SQL
+            if is_meant:
+                called.disturbings.append(self._disturbings[-1])
 
     def _report_calls(self) -> None:
         for disturbing in [disturbing for disturbing in self._disturbings if disturbing.is_complete]:

@@ -8,13 +8,15 @@ from onceproof.harness.model.applications.selector import Selector
 from onceproof.harness.model.pipelines.pipeline import Pipeline, Source
 from onceproof.harness.model.plans import traits
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.stores.store_traits import SQL
 
 _ACROSS_ROWS = re.compile(r"\b(over|group\s+by|distinct)\b", re.IGNORECASE)
 
 
 def loaded_tables(pipeline: Pipeline) -> list[str]:
     """Return the names of the tables that get inputs while the faults last."""
-    return [each.name for each in pipeline.sources if each.traits.commits_late and not each.preloaded]
+    tables = (source for source in pipeline.sources if source.traits.commits_late or source.kind == SQL)
+    return [table.name for table in tables if not table.preloaded]
 
 
 def late_table(pipeline: Pipeline, named: str | None) -> str:
