@@ -8,7 +8,7 @@ from itertools import combinations
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import words
 from onceproof.harness.episodes.differences import Difference
-from onceproof.harness.episodes.effect import Effect, differing_fields, field_of
+from onceproof.harness.episodes.effect import LINKS, Effect, differing_fields, field_of
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.suite.drafting import learned
@@ -34,7 +34,7 @@ def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Questi
         asked.add(found.differences[0].output)
         question, lenient = _of_difference(experiment.load, found, lenient)
         yield question
-    of_copies = set(map(without_marks, experiment.load.judge(lenient)[0].known))
+    of_copies = {without_marks(effect) for effect in experiment.load.judge(lenient)[0].known if effect.output != LINKS}
     wrong = (
         total
         for total in sorted(experiment.fit.wrong)
