@@ -57,7 +57,12 @@ class CallJudge:
         added, removed = self._signs(step, effects)
         before = Counter(self._standard.beginnings[step])
         actual = Counter(effects)
-        begun = {effect.output for effect in actual - before if self._is_of_step(effect, added, step)}
+        # An unknown row in the place of one of an earlier step is that step's, unless this one changes rows there.
+        sizes = Counter(effect.output for effect in effects)
+        sizes.subtract(effect.output for effect in before.elements())
+        open_outputs = {effect.output for effect in removed} | {output for output, size in sizes.items() if size > 0}
+        surplus = (effect for effect in actual - before if effect in added or effect.output in open_outputs)
+        begun = {effect.output for effect in surplus if self._is_of_step(effect, added, step)}
         begun.update(effect.output for effect in removed if actual[effect] < before[effect])
         if not begun:
             is_invisible = copy.ending == "unknown" and not (added or removed)

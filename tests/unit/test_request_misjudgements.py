@@ -436,3 +436,15 @@ def test_a_repeat_in_the_standard_makes_no_other_episode_a_loss(tmp_path):
     repeats_at = 2  # the request of the whole standard episode
     assert api.findings() == {("placed", "guarantee")}
     assert ("placed", "lost") in api.findings("drops")
+
+
+def test_an_earlier_order_that_is_stuck_is_no_sign_that_a_failed_one_has_begun(tmp_path):
+    def handle(world, request):
+        if world.trouble and request.body["cents"] == 275:
+            return 503, None
+        insert(world, request.body, "PENDING" if world.trouble else "PAID")
+        world.produce("placed", request.body["id"], request.body)
+        return 201, None
+
+    api = drafted(tmp_path, handle, ORDER, 'POST /orders\n\n{"id": "A-1002", "cents": 275}\n')
+    assert api.findings("database") == {("orders", "ends-otherwise")}
