@@ -189,7 +189,8 @@ class Api(Service):
 
 def _send_load(rig, renaming, standard, fault):
     script = Script(renaming, [rig.source])
-    stream = Stream(rig.source, Producer({"log_level": 0}), Ledger(rig.folder), None, SpareLoad(script, "api"))
+    ledger = Ledger(rig.folder)
+    stream = Stream(rig.source, Producer({"log_level": 0}), ledger, None, SpareLoad(script, "api"))
     told = {"sent": rig.sent, "groups": {}, "timestamp_ms": 0, "spreads": False, "statuses": standard.statuses}
     load = SteadyLoad(script, [stream], {**told, "shortens": standard.allows_short_episodes})
     for rig.world.trouble in ("", fault, ""):
@@ -202,4 +203,5 @@ def _send_load(rig, renaming, standard, fault):
             load.send_until(due, 0)
             time.sleep(0.001)
     load.finish()
+    assert ledger.acknowledged >= load.sent  # or else a run would have too few inputs
     return evidence.read_copies(sorted(rig.folder.glob("copies-*.parquet")))

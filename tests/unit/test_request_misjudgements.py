@@ -448,3 +448,14 @@ def test_an_earlier_order_that_is_stuck_is_no_sign_that_a_failed_one_has_begun(t
 
     api = drafted(tmp_path, handle, ORDER, 'POST /orders\n\n{"id": "A-1002", "cents": 275}\n')
     assert api.findings("database") == {("orders", "ends-otherwise")}
+
+
+def test_a_read_that_a_crash_cuts_off_leaves_the_run_no_input_short(tmp_path):
+    def handle(world, request):
+        if request.method == "GET":
+            world.crash_at("reading")
+            return 200, {"known": True}
+        insert(world, request.body)
+        return 201, None
+
+    assert drafted(tmp_path, handle, ORDER, "GET /orders/A-1001\n").verdict("reading") == "valid"

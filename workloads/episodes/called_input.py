@@ -72,21 +72,22 @@ class CalledInput:
         prepared = self._prepare(step, session)
         # The ledger has the sample, since the call may have a token from an earlier response.
         stored = self._stream.enter(Record(step.call.name.encode(), str(step.call.sample).encode(), ()))
-        disturbing = None if step.call.only_reads else next((fault for fault in self.disturbings if fault.wanted), None)
+        only_reads = step.call.only_reads
+        disturbing = None if only_reads else next((fault for fault in self.disturbings if fault.wanted), None)
         if disturbing is not None:
             disturbing.wanted -= 1
             disturbing.running += 1
             prepared = committed_late(prepared) if disturbing.how == "late-commit" else prepared
 
         def on_result(result: Result) -> None:
-            stored(not result.ending)
+            stored(only_reads or not result.ending)  # a read ends no episode, and is made again at rest
             self._keep(step, session, result)
             if disturbing is not None:
                 disturbing.running -= 1
                 disturbing.reached += result.reply.outcome != "unsent"
             then(result)
 
-        usual = None if self._usual is None or step.call.only_reads else self._usual.get(step.call.position, 0)
+        usual = None if self._usual is None or only_reads else self._usual.get(step.call.position, 0)
         self.caller.start(prepared, turn, on_result, usual=usual, how=disturbing.how if disturbing else "")
 
     def note_reads(self, steps: Sequence[Step], session: Session) -> None:
