@@ -6,7 +6,6 @@ from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
 _SAYS = {
     "rewound": "The instances were stopped at {}, and read committed inputs again after their group was rewound.",
     "resent": "From {} on, some events were sent a second time, at new offsets.",
-    "retried": "From {} on, some requests were sent twice.",
 }
 
 
@@ -14,6 +13,8 @@ def _finding(run: Run, finding: Finding) -> Episode | None:
     ways = {fault.traits.repeats_inputs for fault in run.facts.plan.faults}
     begins = run.facts.events.first(FaultBegins)
     if begins is None or len(ways) != 1 or (way := ways.pop()) is None:
+        return None
+    if way == "retried":  # `retry-not-idempotent` has the advice for requests
         return None
     if way == "rewound" and finding.cls == "lost":  # the shutdown may have done that
         return None
