@@ -44,7 +44,8 @@ def _topic(text: str) -> str:
     return text
 
 
-Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$")]
+NAME_PATTERN = r"^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$"
+Name = Annotated[str, Field(pattern=NAME_PATTERN)]
 Text = Annotated[str, Field(min_length=1, max_length=10_000, pattern=r"^[^\x00]*$")]
 _JDBC = r"^(jdbc:postgresql:.+|\{env:\w+\}|\{database\})?$"
 Jdbc = Annotated[str, Field(pattern=_JDBC, max_length=1_000), BeforeValidator(_known_database)]

@@ -126,7 +126,9 @@ def _guarantee(text: str) -> tuple[str, str]:
 
 
 def _topic(text: str) -> str:
-    if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}", text):
+    from onceproof.harness.model.applications.endpoints import NAME_PATTERN
+
+    if not re.fullmatch(NAME_PATTERN, text):
         raise argparse.ArgumentTypeError(
             f"{text!r:.60}: allowed: up to 200 letters, digits, dots, hyphens and underscores"
         )

@@ -7,6 +7,7 @@ from pathlib import Path
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.codecs import decoding
 from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.model.applications.endpoints import NAME_PATTERN
 from onceproof.harness.model.scenarios.scenario import OUTPUTS_MAX
 from onceproof.suite.drafting import http_apis, sample_formats, servers
 from onceproof.suite.drafting.observation import PARTITIONS, Observation
@@ -14,7 +15,7 @@ from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.text import Table, Tables
 
 SAMPLES = "samples"
-_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
+_NAME = re.compile(NAME_PATTERN)
 
 
 def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: Answers) -> dict[str, bytes]:
