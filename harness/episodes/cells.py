@@ -116,9 +116,15 @@ class Flattener:
 def with_bytes(output: Written) -> Iterator[Mapping[str, Any]]:
     """Yield the items with the bytes of each `bytea`, whose hexadecimal form would hide the ids in it."""
     binary = [column for column, of_type in output.types.items() if of_type == "bytea"]
+    if not binary:
+        yield from output.items
+        return
     for item in output.items:
-        texts = ((column, item[column]) for column in binary if str(item.get(column)).startswith("\\x"))
-        yield {**item, **{column: bytes.fromhex(text[2:]) for column, text in texts}} if binary else item
+        row = dict(item)
+        for column in binary:
+            if str(row.get(column)).startswith("\\x"):
+                row[column] = bytes.fromhex(row[column][2:])
+        yield row
 
 
 def _text(value: Any) -> str:

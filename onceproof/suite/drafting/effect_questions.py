@@ -30,11 +30,13 @@ def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Questi
         return
     asked = set()
     lenient = promises
-    while (found := experiment.load.judge(lenient)[1]).differences:
+    standard, found = experiment.load.judge(lenient)
+    while found.differences:
         asked.add(found.differences[0].output)
         question, lenient = _of_difference(experiment.load, found, lenient)
         yield question
-    of_copies = {without_marks(effect) for effect in experiment.load.judge(lenient)[0].known if effect.output != LINKS}
+        standard, found = experiment.load.judge(lenient)
+    of_copies = {without_marks(effect) for effect in standard.known if effect.output != LINKS}
     wrong = (
         total
         for total in sorted(experiment.fit.wrong)
