@@ -45,16 +45,21 @@ def follow_ids(items: Items, common: Collection[Column] | None) -> None:
         owners = owners_of_ids(items, common_fields(items) if common is None else common)
         turns = Counter[tuple[str, str, str]]()
         for name, item in waiting:
-            episodes = set()
-            for generated in {generated for _, generated in item.ids if generated in owners}:
-                candidates = owners[generated]
-                alike = name, generated, serialize(item.cells) if len(candidates) > 1 else ""
-                episodes.add(candidates[turns[alike] % len(candidates)])
-                turns[alike] += 1
-            item.episodes = frozenset(episodes)
+            item.episodes = frozenset(_take_turns(name, item, owners, turns))
         if not any(item.episodes for _, item in waiting):
             return
         waiting = [(name, item) for name, item in waiting if not item.episodes]
+
+
+def _take_turns(
+    output: str, item: Item, owners: Mapping[str, Sequence[int]], turns: Counter[tuple[str, str, str]]
+) -> Iterator[int]:
+    """Yield, for each known id of an item, the episode whose turn it is to get such an item, and count that turn."""
+    for generated in {generated for _, generated in item.ids if generated in owners}:
+        candidates = owners[generated]
+        content = serialize(item.cells) if len(candidates) > 1 else ""
+        yield candidates[turns[output, generated, content] % len(candidates)]
+        turns[output, generated, content] += 1
 
 
 def owners_of_ids(items: Items, common: Collection[Column]) -> dict[str, list[int]]:

@@ -181,7 +181,8 @@ def _symptoms(run: Run, finding: Finding) -> tuple[Sequence[tuple[Symptom, int]]
     """
     if finding.cls not in ("duplicate", "lost", *symptoms.BY_SAMPLE):
         return [], False
-    if finding.cls == "lost" and any("request" in each for each in finding.samples):  # it has no offset to skip
+    is_of_requests = any("request" in sample for sample in finding.samples)
+    if finding.cls == "lost" and is_of_requests:  # a request has no offset to skip
         return [], False
     if any("commit" in each for each in finding.samples):
         return [(each, 1) for each in run.repeats(finding.samples)], False

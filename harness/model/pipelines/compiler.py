@@ -153,8 +153,10 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
     stages = [_program(described, name, served) for name in app.stages]
     judged_apart = [] if described.has_episodes else service_parts.services(app, described.outputs)
     services = (
-        replace(each, outputs=_expected(sources, [it for it in sinks if it.name in each.sinks], expectation))
-        for each in judged_apart
+        replace(
+            service, outputs=_expected(sources, [sink for sink in sinks if sink.name in service.sinks], expectation)
+        )
+        for service in judged_apart
     )
     pipeline = Pipeline(
         name="application",

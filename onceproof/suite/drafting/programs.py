@@ -74,7 +74,8 @@ class Readiness:
             self._ports = set(ports)
             self._changed_at = now
         self._measure_processor(now)
-        silent_s = _COMPUTING_MAX_S if self._is_computing and now - self._began < _COMPUTING_MAX_S else _SILENT_S
+        is_warming_up = self._is_computing and now - self._began < _COMPUTING_MAX_S
+        silent_s = _COMPUTING_MAX_S if is_warming_up else _SILENT_S
         is_silent = now - max(self._began, traffic.news_at) > silent_s
         if not ports and (self._must_listen or not (traffic.fetched or is_silent)):
             return "it listens on no port" if self._must_listen else "it neither listens on a port nor reads a topic"
@@ -82,7 +83,7 @@ class Readiness:
             return "its group is rebalancing"
         if self._program.seeks_group and not (traffic.fetched or is_silent):
             return "it has a group, but reads no topic"
-        if not (self._must_listen or traffic.fetched) and self._is_computing and now - self._began < _COMPUTING_MAX_S:
+        if is_warming_up and not (self._must_listen or traffic.fetched):
             return "it listens, but is still computing"  # as a Connect worker does before it joins its group
         return "it is still starting" if now - max(self._changed_at, traffic.news_at) < SETTLED_S else ""
 

@@ -353,7 +353,7 @@ class _Trial:
             topics={topic: codecs for topic, codecs in program.formats.items() if topic in experiment.outputs},
             tables={name: table for table, name in program.table_names.items() if name in experiment.outputs},
             given_topics=self.watch.topics,
-            partitions={each: len(self._admin.partitions(each)) for each in {*self.watch.topics, *traffic.written}},
+            partitions={topic: len(self._admin.partitions(topic)) for topic in {*self.watch.topics, *traffic.written}},
             assigned=assigned,
             groups=sorted(self._tracker.profile.groups.get(0, ())),
             protocols=set(self._tracker.memberships.protocols.values()),

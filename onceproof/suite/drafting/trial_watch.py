@@ -159,10 +159,12 @@ class TrialWatch:
                     f"the program has connected to {host}:{port}, which is not the broker that onceproof started; "
                     f"prevent that, or {remedy}"
                 )
-        app, lasted = self._run.plan.scenario.app, time.monotonic() - self._began > _UNCONNECTED_S
-        if app and self._start.command and lasted and not self._tracker.usage.connected:
+        app = self._run.plan.scenario.app
+        is_overdue = time.monotonic() - self._began > _UNCONNECTED_S
+        if app and self._start.command and is_overdue and not self._tracker.usage.connected:
             bootstrap = self._run.cluster.bootstrap(topology.lane_of_worker(0))
-            ports = [*self._offers.ports, *(int(each.rpartition(":")[2]) for each in bootstrap.split(","))]
+            broker_ports = [listening.split(address)[1] for address in bootstrap.split(",")]
+            ports = [*self._offers.ports, *broker_ports]
             if found := contradictions.of_log(app, tail(self.log), ports):
                 raise WorkloadError(
                     f"{found.seen}; {f'add --port {found.value}, or ' * (found.key == 'app.port')}{remedy}"
@@ -170,8 +172,9 @@ class TrialWatch:
 
     def admit(self, topics: Sequence[str]) -> None:
         """Create those of the topics that do not exist, and let the questions about all of them through."""
-        there = {*self._admin.topics(), *self.traffic.created} if topics else set()
-        for topic in (each for each in topics if each not in there and not is_of_framework(each)):
+        existing = {*self._admin.topics(), *self.traffic.created} if topics else set()
+        missing = [topic for topic in topics if topic not in existing and not is_of_framework(topic)]
+        for topic in missing:
             self._run.context.created.add([topic])
             with suppress(AdminError):  # the name is not allowed, or the program has created it meanwhile
                 self._admin.create_topics([topic], partitions=PARTITIONS, replicas=3, config={})
@@ -187,10 +190,10 @@ class TrialWatch:
 
     def read_topics(self) -> list[str]:
         """Return the topics that may be inputs. A program may also read its own output, before it goes to its input."""
-        polled = [each for each in self.traffic.asked if self._tracker.polls(each)]
-        read = [each for each in dict.fromkeys([*self.traffic.fetched, *polled]) if not is_of_framework(each)]
+        polled = [topic for topic in self.traffic.asked if self._tracker.polls(topic)]
+        read = [topic for topic in dict.fromkeys([*self.traffic.fetched, *polled]) if not is_of_framework(topic)]
         assigned = self.assigned()
-        return sorted(read, key=lambda each: (each not in assigned, -read.index(each)))
+        return sorted(read, key=lambda topic: (topic not in assigned, -read.index(topic)))
 
     def not_reading(self) -> str:
         """Return why a program that is alone is not ready; empty if it is."""
