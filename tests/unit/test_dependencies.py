@@ -12,7 +12,7 @@ from onceproof.cli.main import main
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, DependencyError
-from onceproof.harness.context.dependencies import addresses, key_families
+from onceproof.harness.context.dependencies import addresses, guard, key_families
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.dependencies.server import Server
 from onceproof.harness.context.failures import Failures
@@ -146,6 +146,12 @@ def test_a_pause_reaches_every_process_and_a_closed_server_stays_down(server, tm
 
 def test_an_undeclared_address_of_a_dependency_is_refused(server, tmp_path):
     assert (server.address, "refused") in guarded(tmp_path, listening.split(server.address)[1])
+
+
+def test_a_client_may_connect_again_to_the_peer_of_its_socket():
+    config = guard.config(described({"cache": THEIRS}, connections="declared"), [], [("localhost", 6379, 35155)])
+    assert config["servers"] == guard.config(described({}, connections="declared"), ["127.0.0.1:35155"], [])["servers"]
+    assert config["servers"]
 
 
 def test_a_kind_in_one_file_gets_its_plans(tmp_path):

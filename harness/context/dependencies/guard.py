@@ -44,8 +44,10 @@ def config(scenario: Scenario, given: Iterable[str], routes: Sequence[Any]) -> d
     endpoints = [*scenario.inputs.values(), scenario.load, *scenario.outputs.values()]
     of_stores = [address(json.dumps(endpoint.params)) for endpoint in endpoints if not endpoint.traits.observed]
     fixed = [f"127.0.0.1:{scenario.app.port}"] if scenario.app.port else []
+    # A client may connect again to the peer of its socket, as pgx does to cancel a query.
+    entrances = [f"127.0.0.1:{entrance}" for _host, _port, entrance in routes]
     return {
-        "servers": sorted(set(addresses.found_in([*given, *of_stores, *fixed]))),
+        "servers": sorted(set(addresses.found_in([*given, *of_stores, *fixed, *entrances]))),
         "dependencies": list(routes),
         "refuses": scenario.app.connections == "declared",
     }
