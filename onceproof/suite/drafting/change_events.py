@@ -23,7 +23,7 @@ def positions(experiment: Experiment) -> list[str]:
     The header with the id of the connector's run is among them.
     """
     found: dict[str, None] = {}
-    for topic in (output for output in experiment.original.after if not output.is_table):
+    for topic in filter(_has_records, experiment.original.after):
         if any(_RUN_ID in record.get("headers", ()) for record in topic.items):
             found[f"{escape(topic.name)}.headers.{_RUN_ID}"] = None
         for value in (record["value"] for record in topic.items):
@@ -33,6 +33,11 @@ def positions(experiment: Experiment) -> list[str]:
                 paths = (path for path in _POSITIONS if _field(envelope, path) is not None)
                 found |= dict.fromkeys(f"{escape(topic.name)}.{part}.{path}" for path in paths)
     return list(found)
+
+
+def _has_records(output: Written) -> bool:
+    """Return whether it is a topic. The calls of an HTTP endpoint are no table either, but have no value."""
+    return not output.is_table and all("value" in item for item in output.items)
 
 
 def _field(content: object, path: str) -> object:
@@ -63,7 +68,7 @@ def describe_mirrors(experiment: Experiment, tables: Tables, answers: Answers, w
         return
     look = experiment.load.last
     earlier = {output.name for output in experiment.original.before if output.is_table and output.items}
-    for topic in (output.name for output in look if not output.is_table and output.name in tables.below("outputs")):
+    for topic in (output.name for output in look if _has_records(output) and output.name in tables.below("outputs")):
         mirrored = [table.name for table in look if table.types and _is_mirror(look, topic, table, waivers)]
         if len(mirrored) != 1:
             continue
