@@ -7,6 +7,7 @@ from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from onceproof.harness.base.errors import DeadlineError, UnreadableStore
+from onceproof.harness.base.waits import awaiting
 
 T = TypeVar("T")
 Seconds = float | Callable[[], float]
@@ -34,12 +35,16 @@ class Deadline:
             if self._progress is not None and (value := self._progress()) not in self._seen:
                 self._renewed = time.monotonic() if self._seen else self._renewed
                 self._seen.add(value)
-        if self._left_s() <= 0:
+        if self._left_of(self._seconds) <= 0:
             self._seconds = max(self._seconds, self._allowed())
-        return self._left_s()
+        return self._left_of(self._seconds)
 
-    def _left_s(self) -> float:
-        return min(self._renewed + self._seconds, self._began + EXTENSION_MAX * self._seconds) - time.monotonic()
+    def expected_s(self) -> float:
+        """Return the seconds that are left unless there is progress. Any thread may ask."""
+        return self._left_of(max(self._seconds, self._allowed()))
+
+    def _left_of(self, seconds: float) -> float:
+        return min(self._renewed + seconds, self._began + EXTENSION_MAX * seconds) - time.monotonic()
 
     def waited(self, what: str) -> str:
         """Return the beginning of the message for a deadline that has passed."""
@@ -84,21 +89,23 @@ def until(
     Raises DeadlineError after `deadline_s` seconds; its message names `what` and the last result or exception.
     """
     deadline = Deadline(deadline_s, progress)
-    while True:
-        seen: object
-        abort()
-        try:
-            result = check()
-            if result:
-                return result
-            seen = result
-        except UnreadableStore:
-            raise
-        except Exception as error:  # quoted below if the deadline passes
-            seen = f"{type(error).__name__}: {error}"
-        if deadline.left_s() <= 0:
-            raise deadline.missed(what, f"; last seen: {str(seen)[:300]}")
-        time.sleep(every_s)
+    with awaiting(what, deadline.expected_s) as wait:
+        while True:
+            seen: object
+            abort()
+            try:
+                result = check()
+                if result:
+                    return result
+                seen = result
+            except UnreadableStore:
+                raise
+            except Exception as error:  # quoted below if the deadline passes
+                seen = f"{type(error).__name__}: {error}"
+            if deadline.left_s() <= 0:
+                raise deadline.missed(what, f"; last seen: {str(seen)[:300]}")
+            wait.seen = str(seen) if isinstance(seen, str) else ""
+            time.sleep(every_s)
 
 
 def until_none(

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import Deadline, Seconds
 from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.waits import awaiting
 from onceproof.harness.record import long_history
 from onceproof.harness.record.events import (
     Event,
@@ -164,23 +165,24 @@ class History:
         """
         deadline = Deadline(deadline_s, progress)
         index = since
-        while True:
-            with self._changed:
-                first = len(self._older)
-                new = self.since(index) if index >= first else self._older.events(self._path).since(index, kind)
-                index = max(index, len(self)) if index >= first else first
-            for event in new:
-                if isinstance(event, kind) and match(event):
-                    return event
-            left = deadline.left_s()
-            if index == first < len(self):
-                continue
-            abort()
-            if left <= 0:
-                raise deadline.missed(what, ", which did not occur")
-            with self._changed:
-                if index >= len(self):
-                    self._changed.wait(min(left, 0.5))
+        with awaiting(what, deadline.expected_s):
+            while True:
+                with self._changed:
+                    first = len(self._older)
+                    new = self.since(index) if index >= first else self._older.events(self._path).since(index, kind)
+                    index = max(index, len(self)) if index >= first else first
+                for event in new:
+                    if isinstance(event, kind) and match(event):
+                        return event
+                left = deadline.left_s()
+                if index == first < len(self):
+                    continue
+                abort()
+                if left <= 0:
+                    raise deadline.missed(what, ", which did not occur")
+                with self._changed:
+                    if index >= len(self):
+                        self._changed.wait(min(left, 0.5))
 
     def close(self) -> None:
         """Close the file. This call is idempotent."""

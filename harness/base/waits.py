@@ -1,0 +1,59 @@
+"""The waits of this process that are under way, so that the progress output can say why nothing happens.
+
+with awaiting("worker-0 to commit", deadline.remaining_s) as wait:
+    wait.seen = "a lag of 12"
+"""
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+_LASTING_S = 5.0
+_SEEN_MAX = 200
+
+
+@dataclass(kw_only=True, eq=False)
+class Wait:
+    """`left_s` returns how much longer it may last as things stand, and `seen` is what it saw last."""
+
+    what: str
+    left_s: Callable[[], float]
+    seen: str = ""
+    began: float = field(default_factory=time.monotonic)
+
+    @property
+    def lasted_s(self) -> float:
+        """How long ago it began."""
+        return time.monotonic() - self.began
+
+    @property
+    def line(self) -> str:
+        """The wait in words."""
+        seen = f"; last seen: {self.seen[:_SEEN_MAX]}" if self.seen else ""
+        left_s = max(0.0, self.left_s())
+        return f"waiting for {self.what}, for {self.lasted_s:.0f} s so far and at most {left_s:.0f} s more{seen}"
+
+
+_under_way: list[Wait] = []
+
+
+@contextmanager
+def awaiting(what: str, left_s: Callable[[], float] | float) -> Iterator[Wait]:
+    """Let the block count as a wait. A number for `left_s` is the longest that it lasts."""
+    if callable(left_s):
+        wait = Wait(what=what, left_s=left_s)
+    else:
+        ends_at = time.monotonic() + left_s
+        wait = Wait(what=what, left_s=lambda: ends_at - time.monotonic())
+    _under_way.append(wait)
+    try:
+        yield wait
+    finally:
+        _under_way.remove(wait)
+
+
+def innermost() -> Wait | None:
+    """Return the wait that must end first, of those that have lasted some seconds. Others mostly wait for it."""
+    lasting = (wait for wait in _under_way.copy() if wait.lasted_s >= _LASTING_S)
+    return min(lasting, key=lambda wait: wait.left_s(), default=None)
