@@ -1,6 +1,7 @@
 """What all tests run with, and which of them `pytest -m chaos` selects."""
 
 import gc
+import os
 import signal
 from importlib.util import find_spec
 from pathlib import Path
@@ -33,6 +34,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Heed SIGINT. A shell starts what runs in the background with SIGINT ignored, and every process that a test starts
     would inherit that."""
     gc.set_threshold(20_000)  # with the default of 700, collecting takes much of the time of tests that parse or load
+    os.environ.setdefault("ONCEPROOF_KEEP_S", "300")  # for what a test's `--keep` leaves running
     config.addinivalue_line("markers", "containers: a test that is skipped unless the runtime is docker")
     config.addinivalue_line("markers", "sampled(count): `make test` runs so many cases, and the others are long")
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

@@ -83,6 +83,16 @@ def spark_dir() -> Path:
     return home() / "spark"
 
 
+def kept_spark_dir() -> Path:
+    """Return the folder of the JVM of Spark that `--keep` leaves running."""
+    return spark_dir() / "kept"
+
+
+def kept_spark_lock() -> Path:
+    """Return the lock that is held while a process uses that JVM."""
+    return spark_dir() / "kept.lock"
+
+
 def verdicts_dir() -> Path:
     """Return the folder with one folder for each verdict that is not reached yet."""
     return home() / "verdicts"

@@ -1,6 +1,7 @@
 """Removes the clusters that killed and kept runs left: their processes, containers, networks and folders."""
 
 import json
+import shutil
 from collections.abc import Callable
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import asdict
@@ -53,6 +54,7 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
     everything else has then been removed.
     """
     removed, without_engine = leftovers.remove(say, dry_run=dry_run), []
+    removed += _remove_kept_spark(say, dry_run=dry_run)
     still_down = []
     with _engine() as client:
         for name in sorted(known() | _labelled(client)):
@@ -82,6 +84,18 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
     return removed
 
 
+def _remove_kept_spark(say: Say, *, dry_run: bool) -> int:
+    folder = paths.kept_spark_dir()
+    with leftovers.unless_held(paths.kept_spark_lock()) as free:
+        if not (free and folder.exists()):
+            return 0
+        say(f"{'would remove' if dry_run else 'removing'} the kept JVM of Spark")
+        if not dry_run:
+            kill_processes(folder)
+            shutil.rmtree(folder, ignore_errors=True)
+    return 1
+
+
 def remove(name: str, client: docker.DockerClient | None, say: Say = lambda _: None) -> int:
     """Remove a cluster that no other process uses; without a client, one that has no containers.
 
@@ -96,6 +110,16 @@ def remove(name: str, client: docker.DockerClient | None, say: Say = lambda _: N
     lease_file(name).unlink(missing_ok=True)
     say(f"{name}: this cluster was removed, with {count} processes, containers and networks")
     return count + folders
+
+
+def remove_idle(name: str) -> None:
+    """Remove a kept cluster whose lock the caller has. One whose engine does not answer is left for `clean`."""
+    if not (paths.clusters_dir() / name / composed.ENVIRONMENT).exists():
+        remove(name, None)
+        return
+    with _engine() as client:
+        if client is not None:
+            remove(name, client)
 
 
 def lease_file(name: str) -> Path:

@@ -6,7 +6,8 @@ any reason. A kept cluster is checked before each run; one that is not healthy i
     ~/.cache/onceproof/clusters/<name>/   cluster.json  run_number  processes.jsonl  data/  cluster.env or services/
     ~/.cache/onceproof/clusters/<name>.lock
 
-A cluster is also replaced if a fault such as an upgrade has changed it for good, or if its settings may be secrets.
+A cluster is also replaced if a fault such as an upgrade has changed it for good, if its settings may be secrets, or as
+`harness/base/kept.py` says. Its guardian removes it when it has been idle for too long.
 Each run has its own topics, groups and transactional ids, unless its application fixes their names, and deletes them.
 """
 
@@ -19,7 +20,7 @@ from pathlib import Path
 
 from filelock import FileLock, Timeout
 
-from onceproof.harness.base import paths
+from onceproof.harness.base import kept, paths
 from onceproof.harness.cluster import cleanup, runtimes
 from onceproof.harness.cluster.cleanup import lease_file
 from onceproof.harness.cluster.external import consent, existing
@@ -51,7 +52,9 @@ class _Lease:
             steps.callback(addresses.release, self.cluster.address)
             steps.callback(self.guardian.close, keep=keep)
             try:
-                if not keep:
+                if keep:
+                    kept.give_back(self.cluster.folder)
+                else:
                     self.cluster.down()
             except KeyboardInterrupt:
                 self.cluster.down()
@@ -66,6 +69,8 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
     exception left it unhealthy. Without `keep`, it is always removed. Raises HarnessError or DeadlineError when no
     cluster can be started.
     """
+    if keep:
+        kept.idle_s()
     leased = _take(spec, say)
     cluster = leased.cluster
     try:
@@ -165,16 +170,19 @@ def _take(spec: ClusterSpec, say: Say) -> _Lease:
             lock.acquire(timeout=0)
         except Timeout:
             continue
-        kept = _reopen(name, spec, choice.name)
-        if kept is None:
+        cluster = _reopen(name, spec, choice.name)
+        if cluster is None:
             lock.release()
             continue
-        if kept.healthy():
+        objection = kept.take(cluster.folder)
+        if not cluster.healthy():
+            objection = "is not healthy"
+        if not objection:
             say(f"using the kept cluster {name}")
-            return _Lease(kept, lock, Guardian(kept.folder))
-        say(f"removing the kept cluster {name}, which is not healthy")
-        cleanup.kill_processes(kept.folder)
-        _Lease(kept, lock, Guardian(kept.folder)).end(keep=False)
+            return _Lease(cluster, lock, Guardian(cluster.folder))
+        say(f"removing the kept cluster {name}, which {objection}")
+        cleanup.kill_processes(cluster.folder)
+        _Lease(cluster, lock, Guardian(cluster.folder)).end(keep=False)
     return _make(spec, choice.name, say)
 
 

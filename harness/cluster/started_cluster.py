@@ -59,7 +59,7 @@ class StartedCluster(Cluster, Nodes, Database):
         self.runtime, self._services = runtime, _RUNTIMES[runtime](spec, address, self.folder)
         self.proxies = Proxies(address.toxiproxy_port, self._services.links, self._services.restart_toxiproxy)
         self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
-        self._starting_wire, self._wire_release, self._wired = threading.Lock(), "", dict[str, str]()
+        self._starting_wire = threading.Lock()
 
     @property
     def admin(self) -> Admin:
@@ -213,19 +213,29 @@ class StartedCluster(Cluster, Nodes, Database):
         """Do as `put_wire` does, for links with `names` as in `Wire.own`. One process serves all runs of a release."""
         release = release or self.spec.release
         with self._starting_wire:
-            if release != self._wire_release or self.state("wire") != "running":
-                self._wire_release = ""
-                self._services.remove("wire")
-                self._wired, self._wire_release = self._services.start_wire(release), release
+            wired = self._running_wire(release)
         wire = Wire(self.address.wire_port, on_event)
         try:
             wire.own(names)
             wire.report(report)
-            self.proxies.lead({link: upstream for link, upstream in self._wired.items() if link in names.values()})
+            self.proxies.lead({link: upstream for link, upstream in wired.items() if link in names.values()})
         except BaseException:
             wire.close()
             raise
         return wire
+
+    def _running_wire(self, release: str) -> dict[str, str]:
+        """Return the upstreams that lead through the request proxy. That of a kept cluster serves the next command."""
+        described = self.folder / "wired.json"
+        with suppress(OSError, ValueError, KeyError):
+            upstreams: dict[str, str] = json.loads(described.read_text())[release]
+            if self.state("wire") == "running":
+                return upstreams
+        described.unlink(missing_ok=True)
+        self._services.remove("wire")
+        upstreams = self._services.start_wire(release)
+        described.write_text(json.dumps({release: upstreams}))
+        return upstreams
 
     def take_wire_out(self) -> None:
         if self.wire is not None:

@@ -2,6 +2,8 @@
 
 So kill -9, a second Ctrl-C or a cancelled job leave no broker running or paused. It learns of the end from its stdin,
 which only the other process holds open.
+
+If the cluster is kept, it stays until another command takes the cluster, or else removes it after its idle time.
 """
 
 import os
@@ -19,7 +21,7 @@ class Guardian:
 
     def __init__(self, folder: Path) -> None:
         self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", __name__, folder],
+            [sys.executable, "-P", "-m", __name__, folder.absolute()],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
@@ -27,7 +29,7 @@ class Guardian:
         )
 
     def close(self, *, keep: bool) -> None:
-        """End the guardian, and wait for that. Without `keep`, it kills the services that are left."""
+        """Tell the guardian, and wait until it has heard. Without `keep`, it kills the services that are left."""
         with suppress(subprocess.TimeoutExpired):
             self._process.communicate(b"keep" if keep else b"", timeout=_END_DEADLINE_S)
 
@@ -37,10 +39,26 @@ def _guard(folder: Path) -> None:
         signal.signal(number, signal.SIG_IGN)
     if os.fork():  # a command that is ended at once kills its children
         os._exit(0)
-    if not sys.stdin.buffer.read() and folder.exists():
+    os.chdir("/")  # it may outlive the folder of its command
+    if sys.stdin.buffer.read():
+        os.close(sys.stdout.fileno())
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        _remove_when_idle(folder)
+    elif folder.exists():
         from onceproof.harness.cluster.local.daemons import Daemons
 
         Daemons(folder).remove_all()
+
+
+def _remove_when_idle(folder: Path) -> None:
+    from onceproof.harness.base import kept
+
+    lock_file = folder.with_name(f"{folder.name}.lock")
+    with kept.when_unwanted(folder, lock_file, while_=lambda: kept.is_idle(folder)) as is_unwanted:
+        if is_unwanted:
+            from onceproof.harness.cluster import cleanup
+
+            cleanup.remove_idle(folder.name)
 
 
 if __name__ == "__main__":
