@@ -24,12 +24,14 @@ def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = ""
     """
     from onceproof.suite.execution import sharing
     from onceproof.suite.execution.runner import Runner
+    from onceproof.verifiers.spark import kept_jvm
 
     machine.check(options)
     keep, quiet = (
         getattr(options, "keep", False),
         options.quiet or getattr(options, "json", None) in (True, machine.STDOUT),
     )
+    kept_jvm.allow(keep=keep)
     jobs = getattr(options, "jobs", 1) or sharing.default_jobs()
     return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source, jobs=jobs)
 

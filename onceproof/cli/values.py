@@ -10,6 +10,7 @@ from onceproof.harness.artifacts.clients import CLIENT
 from onceproof.harness.model.spec import FEATURE, Runtime
 
 KAFKA = "a Kafka release (4.1.2, 4.1.x, latest, latest-1), a distribution's tarball, or a folder of jars"
+KEEP = "leave the cluster and Spark running, so that the next command starts warm; they end after 30 idle minutes"
 _DIGITS_MAX = 30
 
 

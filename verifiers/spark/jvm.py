@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base import paths
-from onceproof.verifiers.spark import archive
+from onceproof.verifiers.spark import archive, kept_jvm
 
 FEW = 1_000_000  # records, up to which a verdict takes less time if HotSpot does not optimize the code
 # A small verdict executes most code a few times only. With two cores, optimizing it takes longer than all of the rest:
@@ -35,7 +35,7 @@ _LOCALE = ("-Duser.language=en", "-Duser.country=US", "-Dfile.encoding=UTF-8")
 
 def folder() -> Path:
     """Return the folder for the temporary files of this process's session. It is made if it is not there."""
-    own = paths.made(paths.spark_dir()) / str(os.getpid())
+    own = paths.kept_spark_dir() if kept_jvm.is_in_use() else paths.made(paths.spark_dir()) / str(os.getpid())
     own.mkdir(mode=0o700, parents=True, exist_ok=True)
     return own
 

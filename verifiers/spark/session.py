@@ -23,7 +23,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import overdue
 from onceproof.harness.base.errors import HarnessError, in_a_line
-from onceproof.verifiers.spark import environment, executors, shortcuts, size, user_session
+from onceproof.verifiers.spark import environment, executors, kept_jvm, shortcuts, size, user_session
 from onceproof.verifiers.spark import gateway as gateways
 from onceproof.verifiers.spark import jvm as spark_jvm
 from onceproof.verifiers.spark import master as masters
@@ -77,6 +77,8 @@ def session(master: str = "local[*]", *, records: int = 0) -> SparkSession:
 
 def _start(master: str, *, few: bool) -> None:
     atexit.register(_end_at_exit)
+    if few and masters.one_process(master):
+        kept_jvm.lease()
     settings = spark_settings.settings(master, few=few)
     conf = SparkConf().setMaster(size.resolved(master)).setAppName("onceproof").setAll(list(settings.items()))
     variables = environment.of_jvm(elsewhere=masters.elsewhere(master))
@@ -233,6 +235,12 @@ def collect_garbage(spark: SparkSession) -> None:
 
 def _end_at_exit() -> None:
     """Kill the JVM, which would end by itself, but only after this process; and remove its temporary files."""
+    if kept_jvm.is_to_stay() and _started and lives(_started[0]):
+        with suppress(Exception), overdue(_STOP_DEADLINE_S, kill):
+            _started[0].stop()
+            kept_jvm.release(stays=True)
+            return
+    kept_jvm.release(stays=False)
     kill()
     for gateway in _gateways:
         with suppress(subprocess.TimeoutExpired):
@@ -256,12 +264,15 @@ def _end(deadline_s: float = _STOP_DEADLINE_S) -> None:
                 if spark is not None:
                     spark.stop()
                 gateway.shutdown()
+        if isinstance(gateway.proc, kept_jvm.Process):
+            continue
         gateway.proc.stdin.close()  # the JVM exits when its stdin is closed
         try:
             gateway.proc.wait(deadline_s)
         except subprocess.TimeoutExpired:
             gateway.proc.kill()
             gateway.proc.wait(_STOP_DEADLINE_S)
+    kept_jvm.release(stays=False)
     while _contexts:  # PySpark takes a context for alive until it is stopped, even if its JVM has died
         with suppress(Exception), warnings.catch_warnings(action="ignore"):
             _contexts.pop().stop()

@@ -61,7 +61,7 @@ def add(subcommands: Any) -> None:
         "--runs", type=Path, help="where to put the runs and the summary page (default: runs/explore/NAME)"
     )
     campaigns.add_options(explore, "the cases")
-    explore.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
+    explore.add_argument("--keep", action="store_true", help=values.KEEP)
     explore.add_argument(
         "--quiet", action="store_true", help="print a line for each run and finding, but not for each case"
     )

@@ -144,9 +144,11 @@ def _inside(folder: Path) -> str:
 
 def _draft(options: argparse.Namespace) -> int:
     """Draft the description of the user's program, and return 1 if it leaves a choice open."""
+    from onceproof.run import spark_warmup
     from onceproof.suite.drafting import draft, sample_summary
     from onceproof.suite.drafting.questions import Answers
     from onceproof.suite.execution.runner import Runner
+    from onceproof.verifiers.spark import kept_jvm
 
     draft.refuse_existing(options.folder)
     start = init_options.start(options)
@@ -155,6 +157,9 @@ def _draft(options: argparse.Namespace) -> int:
         if not options.quiet:
             commands.say("\n".join(map(sample_summary.text, samples)))
         runner = Runner(folder=Path(scratch, "runs"), keep=options.keep, quiet=options.quiet)
+        kept_jvm.allow(keep=options.keep)
+        if options.keep:
+            spark_warmup.start_spark()
         seen = draft.observe(runner, start, samples, options.folder)
         answers = Answers(yes=options.yes, no=options.no, ask=_ask)
         say = (lambda _: None) if options.quiet else commands.say
@@ -172,7 +177,10 @@ def _draft(options: argparse.Namespace) -> int:
             f"--yes {shlex.quote(named)} or --no {shlex.quote(named)}"
         )
     when = " once you have chosen" if undecided else ""
-    commands.say(f"to test it{when}: {_inside(options.folder)}onceproof battery {draft.DESCRIPTION} --quick")
+    battery = f"onceproof battery {draft.DESCRIPTION} --quick{' --keep' if options.keep else ''}"
+    commands.say(f"to test it{when}: {_inside(options.folder)}{battery}")
+    if options.keep:
+        spark_warmup.wait()  # a JVM that is still starting cannot be kept
     return commands.NOT_AS_EXPECTED if undecided else commands.AS_EXPECTED
 
 

@@ -109,7 +109,7 @@ def add(init: argparse.ArgumentParser) -> None:
     dependency_options.add(init)
     setup_options.add(init)
     sample_options.add(init)
-    add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
+    add_one("--keep", action="store_true", help=values.KEEP)
     add_one(
         "--quiet",
         action="store_true",

@@ -112,7 +112,7 @@ def add(subcommands: Any) -> None:
     run.add_argument(
         "--dry-run", action="store_true", help="check the scenario, print its schedule of faults, and run nothing"
     )
-    run.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
+    run.add_argument("--keep", action="store_true", help=values.KEEP)
     run.add_argument("--runs", type=Path, default=Path("runs"), help="where to put the run's folder (default: runs)")
     run.add_argument("--quiet", action="store_true", help="print the verdict only")
     machine.add_options(run, "the runs with their results")

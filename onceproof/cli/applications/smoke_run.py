@@ -15,7 +15,7 @@ _RECORDS_MAX = 10_000
 def add_options(command: argparse.ArgumentParser, *, quiet: str) -> None:
     """Add the options of such a command; `quiet` says what it prints with --quiet."""
     command.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
-    command.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
+    command.add_argument("--keep", action="store_true", help=values.KEEP)
     command.add_argument(
         "--runs", type=Path, default=Path("runs"), help="where to put the run's folder (default: runs)"
     )
