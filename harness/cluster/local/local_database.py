@@ -17,6 +17,7 @@ from onceproof.harness.artifacts import postgresql
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.programs import output
+from onceproof.harness.cluster.local import empty_database
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.network.topology import DATABASE
 
@@ -68,7 +69,9 @@ def lay_out(folder: Path, host: str, port: int, password: str = "", statements: 
         os.chown(data, _NOBODY, _NOBODY)
     as_user, named = _access(folder)
     options = (f"--username={_SUPERUSER}", "--auth=reject", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
-    _run([*as_user, programs / "initdb", f"--pgdata={named}", *options])
+    if not empty_database.use(programs, options, data):
+        _run([*as_user, programs / "initdb", f"--pgdata={named}", *options])
+        empty_database.keep(programs, options, data)
     (data / "pg_hba.conf").write_text(_ACCESS.format(method="scram-sha-256" if password else "trust"))
     server: list[str | Path] = [*as_user, programs / "postgres"]
     roles = _ROLES.format(password=password.replace("'", "''"))
