@@ -1,13 +1,14 @@
 """How the faults that come with onceproof make their cases (`harness/model/plans/cases.py`).
 
-Most are for one command: a `plan` of a battery, or a `cell` of an exploration.
+Most are for one command: a `plan` of a battery, or a `cell` of an exploration. In `does` of a plan for each input or
+output, SUBJECT stands for its name.
 """
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from onceproof.harness.context.fault import QUICK_WAIT_MAX_S, Case, Keys, Observed, Pipeline, Scenario, Sink
+from onceproof.harness.context.fault import Case, Keys, Observed, Pipeline, Scenario, Sink
 
 Suits = Callable[[Pipeline], object]
 _JOINS = {"JoinGroup", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat"}
@@ -46,9 +47,9 @@ def is_rebalanced(scenario: Scenario, observed: Observed, worker: int) -> bool:
     return not _JOINS.isdisjoint(observed.sent[worker]) and stages.count(stages[worker]) > 1
 
 
-def past_session(scenario: Scenario, observed: Observed) -> Keys:
-    """Return the keys with which a quick battery does not wait for the end of an application's long session."""
-    return {"skip_session": True} if scenario.app and observed.session_s > QUICK_WAIT_MAX_S else {}
+def past_session(scenario: Scenario) -> Keys:
+    """Return the keys with which a plan does not wait for the end of an application's session."""
+    return {"skip_session": True} if scenario.app else {}
 
 
 def for_services(case: Case, observed: Observed, suits: Suits = lambda _: True) -> Iterator[Case]:
@@ -100,4 +101,5 @@ def _for_each(case: Case, key: str, subjects: Sequence[str], kind: str) -> Itera
     if not subjects:
         yield replace(case, faults=(), suits=False, skipped=f"no {kind} suits it")
     for name in subjects:
-        yield replace(case, subject=name, faults=[case.faults[0] | {key: name}])
+        does = case.does.replace("SUBJECT", name)
+        yield replace(case, subject=name, does=does, faults=[case.faults[0] | {key: name}])

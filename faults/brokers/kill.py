@@ -51,15 +51,19 @@ class Kill:
         """Yield the kills of the database, of the coordinators and of a leader."""
         pipeline, lasting = observed.pipeline, {"at_s": 3, "lasts_s": 4}
         has_database = scenario.workload.database == POSTGRESQL
-        yield plan("kill-database", 70, {"target": "database", "at_s": 3, "lasts_s": 3}, suits=has_database)
+        does = "The database was killed, and started again."
+        yield plan("kill-database", 70, {"target": "database", "at_s": 3, "lasts_s": 3}, suits=has_database, does=does)
         read = (name for stage in (*pipeline.share_stages, *pipeline.stages) for name in stage.reads)
         of_shares = {"target": f"share-coordinator:{next(read, first_input(observed))}/0"}
-        yield plan("kill-share-coordinator", 112, of_shares | lasting, suits=bool(pipeline.share_stages))
+        does = "The broker that keeps the state of a share group was killed, and started again."
+        yield plan("kill-share-coordinator", 112, of_shares | lasting, suits=bool(pipeline.share_stages), does=does)
         yield of_share_partition("kill-share-coordinator", of_shares | {"lasts_s": 4}, observed)
         keys = {"target": "transaction-coordinator:worker-0", "when": at("before-commit"), "lasts_s": 4}
-        yield from for_services(plan("kill-coordinator@before-commit", 150, keys), observed)
+        does = "The coordinator of a transaction was killed just before the commit, and started again."
+        yield from for_services(plan("kill-coordinator@before-commit", 150, keys, does=does), observed)
         leader = {"target": f"leader:{first_input(observed)}/0"}
-        yield plan("kill-leader", 170, leader | lasting, suits=bool(pipeline.input_topics))
+        does = "The leader of an input partition was killed, and started again."
+        yield plan("kill-leader", 170, leader | lasting, suits=bool(pipeline.input_topics), does=does)
         yield of_share_partition("kill-leader", leader | {"lasts_s": 4}, observed)
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:

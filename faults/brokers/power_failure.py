@@ -90,7 +90,8 @@ class PowerFailure:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield the failure of a leader of the first input."""
         keys = {"target": f"leader:{first_input(observed)}/0", "at_s": 3, "lasts_s": 4}
-        yield plan("power-failure", 220, keys, suits=bool(observed.pipeline.input_topics))
+        does = "The leader of an input partition was killed, and lost what it had not flushed to disk."
+        yield plan("power-failure", 220, keys, suits=bool(observed.pipeline.input_topics), does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[PowerFailureSpec]) -> Undo:
         """Kill the brokers and cut their segments; the returned function starts them again.

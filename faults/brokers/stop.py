@@ -55,8 +55,10 @@ class Stop:
 
     def cases(self, _scenario: Scenario, _observed: Observed, /) -> Iterator[Case]:
         """Yield the stop of the group coordinator, and a rolling restart."""
-        yield plan("stop-group-coordinator", 160, {"target": "group-coordinator", "at_s": 3, "lasts_s": 3})
-        yield plan("roll-brokers", 180, {"target": "every-broker", "at_s": 3, "lasts_s": 1})
+        does = "The coordinator of the group was shut down, and started again."
+        yield plan("stop-group-coordinator", 160, {"target": "group-coordinator", "at_s": 3, "lasts_s": 3}, does=does)
+        does = "Each broker was restarted in turn."
+        yield plan("roll-brokers", 180, {"target": "every-broker", "at_s": 3, "lasts_s": 1}, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[StopSpec]) -> Undo:
         """Stop the node; the returned function starts it again.

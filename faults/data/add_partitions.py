@@ -54,6 +54,7 @@ from onceproof.harness.record.events import LoadHeld, PartitionsAdded
 _DEADLINE_S = 30.0
 _DELAY_MS = 1_000  # a consumer needs several responses before it asks for a new partition's end offset
 _FIRST_RECORD_S = 5.0
+_NOTICED_S = 2.0
 _REBALANCE_S = 6.0
 _METADATA_MAX_AGE_S = 300.0
 _ONE_AT_A_TIME = Lock()
@@ -104,7 +105,10 @@ class AddPartitions:
         """Yield new partitions of each input, for an application whose group would assign them."""
         pipeline = observed.pipeline
         suits = scenario.app is not None and pipeline.wiring.assignment == "group" and pipeline.sources[0].tracked
-        added = plan("add-partitions", 81, {"topic": "", "at_s": 3}, suits=suits, quick={"lasts_s": 1.0}, waits_s=9)
+        does = "The topic SUBJECT got further partitions, and the load went to them at once."
+        added = plan(
+            "add-partitions", 81, {"topic": "", "at_s": 3}, suits=suits, quick={"lasts_s": 1.0}, waits_s=9, does=does
+        )
         return for_inputs(added, "topic", topic_changes.loaded_topics(pipeline))
 
     def inject(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec]) -> Undo:
@@ -136,6 +140,9 @@ class AddPartitions:
             brokers, workers = set(context.cluster.brokers) - {coordinator}, context.plan.scenario.workload.workers
             context.cluster.proxies.close_connections(topology.all_worker_links(workers, brokers))
             with suppress(DeadlineError):
+                until(
+                    "the group to rebalance", partial(_has_noticed, context, added), deadline_s=_NOTICED_S, abort=abort
+                )
                 assigned(deadline_s=_REBALANCE_S)
         if _unassigned(context, added):
             reader = next(each for each in context.names.pipeline.stages if added.topic in each.reads)
@@ -170,6 +177,12 @@ def _places(context: FaultContext, added: PartitionsAdded) -> list[Partition]:
 
 def _ends(context: FaultContext, added: PartitionsAdded) -> dict[Partition, int]:
     return context.cluster.admin.offsets(_places(context, added), "latest", "read_uncommitted")
+
+
+def _has_noticed(context: FaultContext, added: PartitionsAdded) -> bool:
+    """Return whether the group rebalances, or may: only the requests of an application are followed."""
+    tracker = context.workers.tracker
+    return tracker is None or bool(tracker.last_requests.rebalancing) or not _unassigned(context, added)
 
 
 def _unassigned(context: FaultContext, added: PartitionsAdded) -> str:

@@ -116,7 +116,8 @@ class DeleteRecords:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield the deletion of processed inputs, if a group tells which these are."""
         keys = {"to": "behind", "topic": first_input(observed), "at_s": 5}
-        yield plan("delete-records", 200, keys, suits=observed.pipeline.sources[0].tracked)
+        does = "Records of an input that had been committed were deleted."
+        yield plan("delete-records", 200, keys, suits=observed.pipeline.sources[0].tracked, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec]) -> Undo:
         """Delete the records; with `reassign`, replace the leaders' replicas before the producer goes on."""

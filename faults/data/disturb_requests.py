@@ -68,8 +68,17 @@ class DisturbRequests:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a plan for each mode."""
         suits = observed.pipeline.takes_requests
-        yield plan("hang-up", _ORDER, {"mode": "hang-up", "at_s": 3}, suits=suits)
-        yield plan("repeat-requests", _ORDER, {"mode": "repeat", "requests": 60, "at_s": 3}, suits=suits, turn="first")
+        does = "Some callers closed their connections before the response."
+        yield plan("hang-up", _ORDER, {"mode": "hang-up", "at_s": 3}, suits=suits, does=does)
+        does = "Some requests were sent twice."
+        yield plan(
+            "repeat-requests",
+            _ORDER,
+            {"mode": "repeat", "requests": 60, "at_s": 3},
+            suits=suits,
+            turn="first",
+            does=does,
+        )
 
     def inject(self, context: FaultContext, fault: PlannedFault[DisturbRequestsSpec]) -> Undo:
         """Let the generator disturb its next requests."""

@@ -82,7 +82,8 @@ class FirstSnapshot:
         """Yield its plan."""
         keys = {"episodes": min(_EPISODES, _LOAD_S * scenario.workload.records_per_s), "at_s": 0}
         suits = observed.pipeline.takes_only_sql
-        yield plan(self.name, _ORDER, keys, suits=suits, skipped=_obstacle(scenario), alone=True)
+        does = "The program was killed while it copied the rows that were there before its first start."
+        yield plan(self.name, _ORDER, keys, suits=suits, skipped=_obstacle(scenario), alone=True, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[FirstSnapshotSpec]) -> _Snapshot:
         """Fill the tables. Raises DeadlineError if that cannot be done, or if nothing would judge their rows."""

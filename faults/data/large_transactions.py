@@ -75,7 +75,8 @@ class LargeTransactions:
         """Yield its plan."""
         suits = observed.pipeline.takes_only_sql and bool(observed.pipeline.judged)
         keys = {"episodes": min(_EPISODES, _LOAD_S * scenario.workload.records_per_s), "at_s": 3}
-        yield plan(self.name, _ORDER, keys, suits=suits, alone=True, quick={"kills": 1})
+        does = "The program was killed amid SQL transactions with thousands of rows."
+        yield plan(self.name, _ORDER, keys, suits=suits, alone=True, quick={"kills": 1}, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[LargeTransactionsSpec]) -> Undo:
         """Let the generator set the episodes aside, and pause its load."""

@@ -75,7 +75,8 @@ class LateCommits:
 
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield late commits to each table that is an input."""
-        late = plan("late-commits", 80, {"input": "", "at_s": 2}, suits=scenario.app is not None)
+        does = "Some rows of an input table were committed after rows with higher numbers."
+        late = plan("late-commits", 80, {"input": "", "at_s": 2}, suits=scenario.app is not None, does=does)
         return for_inputs(late, "input", odd_loads.loaded_tables(observed.pipeline))
 
     def inject(self, context: FaultContext, fault: PlannedFault[LateCommitsSpec]) -> Undo:

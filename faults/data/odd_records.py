@@ -79,8 +79,15 @@ class OddRecords:
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield each kind of record for each input. They come last, since they may crash the application for good."""
         topics = topic_changes.loaded_topics(observed.pipeline)
-        for name, kind in (("tombstones", "tombstone"), ("null-keys", "null-key"), ("poison", "poison")):
-            odd = plan(name, 83, {"topic": "", "kind": kind, "at_s": 3}, suits=scenario.app is not None, turn="last")
+        kinds = (
+            ("tombstones", "tombstone", "without a value"),
+            ("null-keys", "null-key", "without a key"),
+            ("poison", "poison", "that cannot be decoded"),
+        )
+        for name, kind, which in kinds:
+            keys = {"topic": "", "kind": kind, "at_s": 3}
+            does = f"Records {which} were mixed into SUBJECT."
+            odd = plan(name, 83, keys, suits=scenario.app is not None, turn="last", does=does)
             yield from for_inputs(odd, "topic", topics)
         yield from (of_share_partition("poison", {"topic": each, "kind": "poison"}, observed) for each in topics[:1])
 

@@ -54,7 +54,8 @@ class ResendEvents:
         """Yield its plan."""
         pipeline = observed.pipeline
         ends_with_record = pipeline.expectation.episodes and not pipeline.takes_calls
-        yield plan(self.name, 234, {"at_s": 3}, suits=ends_with_record, alone=True)
+        does = "Some events were sent again, at new offsets."
+        yield plan(self.name, 234, {"at_s": 3}, suits=ends_with_record, alone=True, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[ResendEventsSpec]) -> Undo:
         """Let the generator send them."""

@@ -62,7 +62,8 @@ class RewindGroup:
 
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield its plan."""
-        yield plan(self.name, 234, {"at_s": 4}, suits=observed.pipeline.expectation.episodes, alone=True)
+        does = "The application was stopped, and started again from earlier offsets."
+        yield plan(self.name, 234, {"at_s": 4}, suits=observed.pipeline.expectation.episodes, alone=True, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RewindGroupSpec]) -> Recovery:
         """Begin to follow the history."""

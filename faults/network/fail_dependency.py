@@ -99,10 +99,12 @@ class FailDependency:
                 if mode not in covered and (is_owned or mode not in _OF_OUR_SERVERS):
                     keys = {"dependency": name, "mode": mode, "at_s": 3, "lasts_s": lasts_s}
                     is_quick = is_declared and mode in _QUICK
-                    yield of_server(f"dependency-{mode}", _ORDER, keys, quick={} if is_quick else None)
+                    does = f"The dependency {name} was made to fail for a while ({mode})."
+                    yield of_server(f"dependency-{mode}", _ORDER, keys, quick={} if is_quick else None, does=does)
             if "outage" not in covered and observed.pipeline.guarantee != "at-most-once":
                 keys = {"dependency": name, "mode": "outage", **_shutdown.KEYS}
-                yield of_server("dependency-outage@shutdown", _ORDER, keys, quick=None)
+                does = f"The instances got SIGTERM while {name} could not be reached."
+                yield of_server("dependency-outage@shutdown", _ORDER, keys, quick=None, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[FailDependencySpec]) -> Recovery:
         """Begin to follow the history."""

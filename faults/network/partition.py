@@ -77,10 +77,14 @@ class Partition:
         keeps_outputs = scenario.app is not None and observed.pipeline.kept_by("database")
         suits = scenario.workload.database == POSTGRESQL and not keeps_outputs
         keys: Keys = {"target": "database", "mode": "cut", "at_s": 3, "lasts_s": 3}
-        yield plan("cut-database", 71, keys, suits=suits, waits_s=_RECONNECTS_S)
+        does = "The connections to the database were cut for some seconds."
+        yield plan("cut-database", 71, keys, suits=suits, waits_s=_RECONNECTS_S, does=does)
         for mode, phase, waits_s in (("cut", "begun", _RECONNECTS_S), ("stall", "produced", 0)):
             keys = {"target": "worker-0", "mode": mode, "when": at(phase), "lasts_s": 4}
-            yield from for_services(plan(f"{mode}@{phase}", 140, keys, quick=None, waits_s=waits_s), observed)
+            does = f"The links from an instance to the brokers were broken ({mode}) at the phase {phase}."
+            yield from for_services(
+                plan(f"{mode}@{phase}", 140, keys, quick=None, waits_s=waits_s, does=does), observed
+            )
 
     def inject(self, context: FaultContext, fault: PlannedFault[PartitionSpec]) -> Undo:
         """Break the links; the returned function heals them."""

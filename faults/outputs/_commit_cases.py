@@ -28,6 +28,20 @@ _OF_A_BATTERY: Mapping[str, Keys] = {
     "compaction": {"action": "lose-answer", "maintenance": "compaction"},
     "expiry": {"action": "kill-after", "maintenance": "expiry"},
 }
+_DOES = {
+    "before-successor": "was held while its instance was killed, and arrived before the successor's commit",
+    "unanswered": "took effect, and its response was lost",
+    "timed-out": "was answered with a time-out, and took effect later",
+    "after-successor": "was held while its instance was killed, and arrived after the successor's commit",
+    "before-restart": "was held while its instance was killed, and arrived before the restart",
+    "refused": "was refused",
+    "kill-before": "was about to be sent when its instance was killed",
+    "kill-after": "took effect, and its instance was killed before the response",
+    "pause-before": "was about to be sent when its instance was paused",
+    "pause-after": "took effect, and its instance was paused before the response",
+    "compaction": "lost its response, and the table was compacted",
+    "expiry": "took effect, its instance was killed, and the table's snapshots were expired",
+}
 _OF_AN_EXPLORATION: Mapping[str, Keys] = {
     **_OF_A_BATTERY,
     **{f"unanswered-{status}": {"action": "lose-answer", "end": status} for status in ("500", "503", "504")},
@@ -48,7 +62,10 @@ def plans(scenario: Scenario, observed: Observed) -> Iterator[Case]:
     for row, faults, start in rows:
         for name, keys in faults.items():
             fields: Keys = {"suits": scenario.app is not None, "quick": {} if name in _QUICK else None}
-            case = plan(f"{row}-{name}", 20, {"output": ""} | keys | start, turn="first", waits_s=6, **fields)
+            does = f"A commit to a store {_DOES[name]}."
+            case = plan(
+                f"{row}-{name}", 20, {"output": ""} | keys | start, turn="first", waits_s=6, does=does, **fields
+            )
             yield from for_outputs(case, observed, partial(_can_have, keys))
 
 

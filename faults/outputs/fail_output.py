@@ -27,7 +27,7 @@ PostgreSQL supports the same two modes, by means of a trigger on the run's table
 whole Produce request.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import ClassVar, Literal
 
@@ -37,15 +37,15 @@ from onceproof.faults._recovery import Recovery, not_fired, then_recovers
 from onceproof.faults.outputs._disturbance import Disturbed
 from onceproof.faults.outputs._outputs import FAILS_FOR_S, OutputFaultSpec, failing
 from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario
-from onceproof.harness.model.stores.databases import OF_THE_RUN
+from onceproof.harness.model.stores.databases import OF_THE_RUN, POSTGRESQL, SQLITE
 
 _DELIVERY_TIMEOUT_S = 120  # the default of delivery.timeout.ms, after which a Java producer gives a record up
 _PLANS = (
-    ("answer-lost", 60, "answer-lost"),
-    ("throttle", 60, "throttled"),
-    ("slow-answer", 60, "slow"),
-    ("refuse-items", 60, "items-refused"),
-    ("outage", 90, "outage"),
+    ("answer-lost", 60, "answer-lost", "One write to SUBJECT took effect, and its response was lost."),
+    ("throttle", 60, "throttled", "The endpoint SUBJECT answered 429 for some seconds."),
+    ("slow-answer", 60, "slow", "A call of SUBJECT took effect, and was answered late."),
+    ("refuse-items", 60, "items-refused", "Every second document of a bulk call was refused."),
+    ("outage", 90, "outage", "No write to SUBJECT was possible for up to 35 s."),
 )
 
 
@@ -54,11 +54,14 @@ class FailOutputSpec(OutputFaultSpec):
 
     - `mode`: `refused`, `outage`, `answer-lost`, `throttled`, `slow`, `items-refused` or `killed`, as described above.
     - `terminate`: whether all instances get SIGTERM after `lasts_s`, while their writes keep failing.
+    - `until_rejected`: whether the failure also ends when an application that consumes nothing has answered every
+      request with an error for five seconds. It has then given up on those writes.
     """
 
     mode: Literal["refused", "outage", "answer-lost", "throttled", "slow", "killed", "items-refused"]
     terminate: bool = False
-    _later_keys = (*OutputFaultSpec._later_keys, "terminate")
+    until_rejected: bool = False
+    _later_keys = (*OutputFaultSpec._later_keys, "terminate", "until_rejected")
 
     @property
     def says(self) -> str:
@@ -110,20 +113,27 @@ class FailOutput:
         by the answers to Produce, and has cells of its own only beside other outputs.
         """
         pipeline = observed.pipeline
-        for name, order, mode in _PLANS:
-            failure = plan(name, order, failing(mode), suits=scenario.app is not None)
-            for each in for_outputs(failure, observed, lambda sink: mode in sink.traits.modes):  # noqa: B023
-                yield replace(each, quick=None) if mode == "outage" and each.subject in pipeline.topics else each
+        for name, order, mode, does in _PLANS:
+            quick = {"until_rejected": True} if mode == "outage" and pipeline.takes_calls else {}
+            failure = plan(name, order, failing(mode), suits=scenario.app is not None, quick=quick, does=does)
+            cases = for_outputs(failure, observed, lambda sink: mode in sink.traits.modes)  # noqa: B023
+            if mode == "outage":
+                cases = (replace(case, quick=None) if case.subject in pipeline.topics else case for case in cases)
+                cases = _one_for_database(cases, scenario)
+            yield from cases
         keys = failing("outage") | {"lasts_s": _DELIVERY_TIMEOUT_S + 10}
-        until_timeout = plan("outage@delivery-timeout", 236, keys, suits=pipeline.takes_calls, quick=None)
+        does = "The topic SUBJECT took no write for longer than a Java producer retries by default."
+        until_timeout = plan("outage@delivery-timeout", 236, keys, suits=pipeline.takes_calls, quick=None, does=does)
         yield from for_outputs(until_timeout, observed, lambda sink: sink.traits.log)
         keys = failing("outage") | _shutdown.KEYS
-        yield from for_outputs(
-            plan("outage@shutdown", 233, keys, suits=scenario.app is not None, quick=None),
+        does = "The instances got SIGTERM while their writes to SUBJECT kept failing."
+        at_shutdown = for_outputs(
+            plan("outage@shutdown", 233, keys, suits=scenario.app is not None, quick=None, does=does),
             observed,
             lambda sink: "outage" in sink.traits.modes,
             lambda part: part.guarantee != "at-most-once",
         )
+        yield from _one_for_database(at_shutdown, scenario)
         for sink in (each for each in pipeline.sinks if observed.has_written(each.name)):
             for mode, lasts_s in FAILS_FOR_S.items() if len(pipeline.sinks) > 1 or not sink.traits.log else ():
                 yield cell(f"output/{sink.name}", mode, {"output": sink.name, "mode": mode, "lasts_s": lasts_s})
@@ -140,10 +150,24 @@ class FailOutput:
         disturbed.begin([sink])
         missing = disturbed.await_write()
         if missing is None and spec.mode != "answer-lost":
-            recovery.await_giving_up(spec.lasts_s)
+            recovery.await_giving_up(spec.lasts_s, until_rejected=spec.until_rejected)
         if missing is None and spec.terminate:
             _shutdown.end_all(recovery)
         return missing
+
+
+def _one_for_database(outages: Iterable[Case], scenario: Scenario) -> Iterator[Case]:
+    """Skip all but one of the outages of tables in the run's own database, since each takes the whole of it out."""
+    first = ""
+    for case in outages:
+        output = scenario.outputs.get(case.subject)
+        is_ours = output and output.in_database_of_run and scenario.workload.database in (SQLITE, POSTGRESQL)
+        if is_ours and first and not case.skipped:
+            yield replace(case, skipped=f"the outage of {first} is that of the whole database, and so the same")
+            continue
+        if is_ours and case.suits and not case.skipped:
+            first = case.subject
+        yield case
 
 
 FAULT = FailOutput()

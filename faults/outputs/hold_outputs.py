@@ -81,9 +81,12 @@ class HoldOutputs:
             if pipeline.takes_calls
             else ("commit-ahead", "commit-at-shutdown")
         )
-        ahead = plan(kill_plan, 40, {"output": "", "at_s": 2}, waits_s=11)
+        does = "The writes to SUBJECT were held back, and the instances were killed before these took effect."
+        waits_s = 11 if pipeline.has_lags else 3
+        ahead = plan(kill_plan, 40, {"output": "", "at_s": 2}, waits_s=waits_s, does=does, is_likely=True)
         yield from for_outputs(ahead, observed, lambda _: True, suits)
-        yield plan(stop_plan, 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11)
+        does = "The writes to all outputs were held back, and the instances got SIGTERM."
+        yield plan(stop_plan, 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11, does=does)
         for name in (each.name for each in pipeline.sinks if observed.has_written(each.name)):
             phase = "outputs-held" + f"/{name}" * (len(pipeline.sinks) > 1)
             yield from (cell(phase, action, {"output": name, "action": action}) for action in ("SIGKILL", "SIGTERM"))

@@ -82,7 +82,8 @@ class RefuseWrites:
         def suits(part: Pipeline) -> bool:
             return scenario.app is not None or bool(part.topics and part.claim.transactional)
 
-        refused = plan("refuse-writes", 50, {"name": "fail-output", **failing("refused")})
+        does = "The writes to SUBJECT were refused for some seconds."
+        refused = plan("refuse-writes", 50, {"name": "fail-output", **failing("refused")}, does=does)
         for each in for_outputs(refused, observed, lambda sink: "refused" in sink.traits.modes, suits):
             keys = {"topic": each.subject, "at_s": 3, "lasts_s": 3}
             yield replace(each, faults=[keys]) if each.subject in observed.pipeline.topics else each

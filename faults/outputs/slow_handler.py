@@ -62,7 +62,17 @@ class SlowHandler:
         """Yield a plan for each output at which a member of a consumer group can be stuck."""
         is_member = scenario.app is not None and scenario.app.assignment == "group"
         skipped = "" if observed.assigned else "no group assigns its partitions"
-        slow = plan(self.name, 233, {"output": "", "at_s": 3}, suits=is_member, skipped=skipped, quick=None, waits_s=10)
+        does = "One write was held back until its consumer had lost its partitions."
+        slow = plan(
+            self.name,
+            233,
+            {"output": "", "at_s": 3},
+            suits=is_member,
+            skipped=skipped,
+            quick=None,
+            waits_s=10,
+            does=does,
+        )
         yield from for_outputs(slow, observed, _can_block, lambda part: part.claim.commits_offsets)
 
     def inject(self, context: FaultContext, fault: PlannedFault[SlowHandlerSpec]) -> Recovery:

@@ -69,11 +69,15 @@ class DropResponse:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a lost acknowledgement of a share group, and a commit that is left in doubt."""
         keys: Keys = {"target": "worker-0", "api": "ShareAcknowledge", "at_s": 3}
-        yield from for_services(plan("lose-acknowledgement", 110, keys), observed, lambda part: part.share_stages)
+        does = "The response to an acknowledgement of a share group was dropped."
+        yield from for_services(
+            plan("lose-acknowledgement", 110, keys, does=does), observed, lambda part: part.share_stages
+        )
         keys = {"target": "worker-0", "api": "EndTxn", "requests": 0, "until_given_up": True}
         keys |= {"when": at("before-commit"), "lasts_s": 2}
         gives_up_s = min(68, observed.transaction_s + 7)
-        yield from for_services(plan("drop-response@before-commit", 130, keys, waits_s=gives_up_s), observed)
+        does = "The responses to the commit of a transaction were dropped until its client gave up."
+        yield from for_services(plan("drop-response@before-commit", 130, keys, waits_s=gives_up_s, does=does), observed)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RequestSpec]) -> Undo:
         """Give the request proxy its rule; the returned function ends the rule."""

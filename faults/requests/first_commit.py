@@ -135,9 +135,14 @@ class FirstCommit:
             not (observed.sends_offsets or pipeline.judged)
         )
         explored = "EndTxn" in sent and ("TxnOffsetCommit" in sent or pipeline.judged)
-        for action in ("kill-after", "kill-before", "lose-answer"):
+        actions = {
+            "kill-after": "The application was killed just after its first commit.",
+            "kill-before": "The application was killed just before its first commit.",
+            "lose-answer": "The response to the application's first commit was dropped.",
+        }
+        for action, does in actions.items():
             keys = {"action": action, "at_s": 0}
-            yield plan(f"{action}@first-commit", 10, keys, suits=suits, skipped=skipped)
+            yield plan(f"{action}@first-commit", 10, keys, suits=suits, skipped=skipped, does=does)
             if explored and pipeline.of_worker(0).claim.transactional:
                 yield cell("first-commit", action, keys)
 

@@ -1,5 +1,6 @@
 """Wait until the group of a paused instance of an application has given it up."""
 
+from onceproof.harness.base.waits import awaiting
 from onceproof.harness.context.fault import DeadlineError, FaultContext, until_none
 from onceproof.harness.context.recovery import remove_members
 from onceproof.harness.record.events import Outcome
@@ -25,7 +26,9 @@ def await_takeover(
     lost = workers.assignments(stage).get(worker, set())
     removed = skip_session and remove_members(context, [worker])
     if not (lost and others):
-        context.aborted.wait((0 if removed else workers.session_timeout_s) + _MARGIN_S)
+        session_s = (0 if removed else workers.session_timeout_s) + _MARGIN_S
+        with awaiting(f"the session of worker-{worker} to expire", session_s):
+            context.aborted.wait(session_s)
         return ""
 
     def remaining() -> str:

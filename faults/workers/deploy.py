@@ -66,10 +66,13 @@ class Deploy:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield each kind of deploy, for an application that has a next version."""
         fields = {"suits": bool(observed.pipeline.deployable), "alone": True}
-        yield plan("deploy-rolling", 30, {"how": "rolling", "at_s": 3}, **fields)
-        yield plan("deploy-at-once", 30, {"how": "at-once", "at_s": 3}, quick=None, **fields)
+        does = "The instances were replaced by the next version, one after the other."
+        yield plan("deploy-rolling", 30, {"how": "rolling", "at_s": 3}, does=does, **fields)
+        does = "All instances were replaced by the next version at once."
+        yield plan("deploy-at-once", 30, {"how": "at-once", "at_s": 3}, quick=None, does=does, **fields)
         back = {"how": "rolling", "at_s": 3, "back": True, "lasts_s": 3}
-        yield plan("deploy-rollback", 30, back, quick=None, **fields)
+        does = "The next version was deployed, and rolled back."
+        yield plan("deploy-rollback", 30, back, quick=None, does=does, **fields)
 
     def inject(self, context: FaultContext, fault: PlannedFault[DeploySpec]) -> Recovery:
         """Begin to follow the history."""

@@ -63,7 +63,10 @@ class ExpireLocks:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield the expiry for the members of share groups."""
         quick: Keys | None = None if observed.lock_s > QUICK_WAIT_MAX_S else {}
-        expiry = plan("expire-locks", 111, {"target": "worker-0", "at_s": 3}, quick=quick, waits_s=observed.lock_s)
+        does = "A member of a share group was paused until the locks on its records had expired."
+        expiry = plan(
+            "expire-locks", 111, {"target": "worker-0", "at_s": 3}, quick=quick, waits_s=observed.lock_s, does=does
+        )
         yield from for_services(expiry, observed, lambda part: part.share_stages)
         yield from (
             cell("acquired", "locks-expire", {}, each) for each in observed.sent if each in observed.share_members

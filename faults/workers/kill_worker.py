@@ -38,11 +38,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Annotated, Any, ClassVar
 
-from onceproof.faults._cases import at, for_services, plan
+from onceproof.faults._cases import at, for_services, past_session, plan
 from onceproof.faults.requests._requests import progress_api
 from onceproof.faults.workers import _aiming
 from onceproof.harness.context import recovery
 from onceproof.harness.context.fault import (
+    QUICK_WAIT_MAX_S,
     SEEN_PHASES,
     Case,
     Chance,
@@ -77,13 +78,16 @@ class KillWorkerSpec(FaultSpec):
     - `times`: how often an instance of an application is killed. Before each further kill it is removed from its group,
       started again, and has committed. No further kill begins after 25 s.
     - `for_good`: whether the worker stays down for the rest of the run.
+    - `skip_session`: whether the killed instance of an application is removed from its group at once. The end of its
+      session would do the same, by default 45 s later.
     """
 
     target: Annotated[str, Key(pattern=r"^worker-([0-3]|random)$")]
     after_s: Annotated[float, Key(ge=0, le=30)] = 0.0
     for_good: bool = False
     times: Annotated[int, Key(ge=1, le=20)] = 1
-    _later_keys = (*FaultSpec._later_keys, "times")
+    skip_session: bool = False
+    _later_keys = (*FaultSpec._later_keys, "times", "skip_session")
 
 
 class KillWorker:
@@ -98,21 +102,30 @@ class KillWorker:
         """Yield a kill at each phase, or at a time if there are no transactions, and one on an aged cluster."""
         quick = {"lasts_s": 0.3}
         for phase in SEEN_PHASES:
-            keys = {"target": "worker-0", "when": at(phase), "lasts_s": 2}
-            yield from for_services(plan(f"kill-worker@{phase}", 100, keys, quick=quick), observed)
-        keys = {"target": "worker-0", "at_s": 5, "lasts_s": 2}
-        timed = plan("kill-worker", 101, keys, quick=quick)
+            keys = {"target": "worker-0", "when": at(phase), "lasts_s": 2, **past_session(scenario)}
+            does = f"An instance was killed at the phase {phase} of a transaction, and started again."
+            yield from for_services(plan(f"kill-worker@{phase}", 100, keys, quick=quick, does=does), observed)
+        keys = {"target": "worker-0", "at_s": 5, "lasts_s": 2, **past_session(scenario)}
+        does = "An instance was killed between a write and the commit that covers it, and started again."
+        timed = plan("kill-worker", 101, keys, quick=quick, does=does, is_likely=not observed.pipeline.takes_calls)
         # One kill repeats one record, and the programs of a saga do other things for other records.
         in_saga = [stage.name for stage in observed.pipeline.stages if stage.reads and stage.writes]
         for case in for_services(timed, observed, lambda part: not part.claim.transactional):
             yield replace(case, faults=[case.faults[0] | {"times": _KILLS}]) if case.subject in in_saga else case
         if observed.pipeline.expectation.episodes:
             # The aimed kill comes after a flush, and so never takes what a program has only buffered.
-            unaimed = plan("kill-worker@any-time", 231, {**keys, "after_s": _UNAIMED_S}, quick=quick)
+            does = "An instance was killed at a moment that was not aimed at any write, and started again."
+            unaimed = plan("kill-worker@any-time", 231, {**keys, "after_s": _UNAIMED_S}, quick=quick, does=does)
             yield from for_services(unaimed, observed, lambda part: not part.claim.transactional)
+            # A repeat that comes only after the session may come later than the program remembers its id.
+            does = "An instance was killed, and its partitions were taken over only when its session had ended."
+            late = plan("kill-worker@session", 232, keys | {"skip_session": False}, alone=True, quick=None, does=does)
+            is_long = observed.session_s > QUICK_WAIT_MAX_S
+            yield from for_services(late, observed, lambda part: is_long and not part.claim.transactional)
         aged = {} if scenario.cluster.aged else {"cluster": {"aged": ["compaction", "retention"]}}
         unfit = "episodes need all records of their topics" if observed.pipeline.expectation.episodes else ""
-        yield plan("aged", 230, keys, tables=aged, alone=True, quick=None, skipped=unfit)
+        does = "An instance was killed on a cluster whose logs were being compacted and deleted."
+        yield plan("aged", 230, keys, tables=aged, alone=True, quick=None, skipped=unfit, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[KillWorkerSpec]) -> Undo:
         """Kill the worker; the returned function starts its next incarnation unless it is `for_good`.
@@ -132,6 +145,8 @@ class KillWorker:
             context.workers.kill(worker)
         else:
             context.note(KillAimed(fault=fault.id, missed=_kill_aimed(context, fault.id, worker)))
+        if fault.spec.skip_session:
+            recovery.remove_ended(context, [worker])
         if fault.spec.for_good:
             return lambda: None
 

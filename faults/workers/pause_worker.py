@@ -59,9 +59,10 @@ class PauseWorker:
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a pause at a time, for what `zombie` cannot pause: it has no transactions, or no group."""
         keys = {"target": "worker-0", "at_s": 5, "lasts_s": 10, "past_session": True}
-        quick = {"lasts_s": 1.0, **past_session(scenario, observed)}
+        quick = {"lasts_s": 1.0, **past_session(scenario)}
         assigns = scenario.app is not None and scenario.app.assignment != "group"
-        paused = plan("pause-worker", 102, keys, quick=quick, waits_s=observed.session_s)
+        does = "An instance was paused until it had lost its place in its group, and then went on."
+        paused = plan("pause-worker", 102, keys, quick=quick, waits_s=observed.session_s, does=does)
         return for_services(paused, observed, lambda part: assigns or not part.claim.transactional)
 
     def inject(self, context: FaultContext, fault: PlannedFault[PauseWorkerSpec]) -> Undo:

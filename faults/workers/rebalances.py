@@ -56,7 +56,8 @@ class Rebalances:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a series, if a group assigns the partitions."""
         skipped = "no group assigns partitions to it" * (not observed.assigned)
-        yield plan("rebalances", 190, {"at_s": 3, "lasts_s": 6}, skipped=skipped, quick={"lasts_s": 4.5})
+        does = "The instances left their group and joined it again, one after the other."
+        yield plan("rebalances", 190, {"at_s": 3, "lasts_s": 6}, skipped=skipped, quick={"lasts_s": 4.5}, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RebalancesSpec]) -> Undo:
         """Let the workers leave, one every `every_s`; returns after the last one."""

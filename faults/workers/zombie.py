@@ -123,11 +123,11 @@ class Zombie:
                 skipped = "it is not a member of any group"
             elif scenario.app and expires_s > _PLANNED_WAIT_MAX_S:
                 skipped = f"its transactions time out only after {expires_s:g} s"
-            quick = past_session(scenario, observed) if "session" in past and expires_s <= QUICK_WAIT_MAX_S else None
+            quick = past_session(scenario) if "session" in past and expires_s <= QUICK_WAIT_MAX_S else None
             waits_s = max(timeouts_s[each] for each in past)
-            yield from for_services(
-                plan(f"zombie@{phase}", 120, keys, skipped=skipped, quick=quick, waits_s=waits_s), observed
-            )
+            does = f"An instance was paused at the phase {phase} until it had been given up, and then went on."
+            zombie = plan(f"zombie@{phase}", 120, keys, skipped=skipped, quick=quick, waits_s=waits_s, does=does)
+            yield from for_services(zombie, observed)
 
     def inject(self, context: FaultContext, fault: PlannedFault[ZombieSpec]) -> Undo:
         """Stop the worker; the returned function resumes it.

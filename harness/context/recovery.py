@@ -5,12 +5,12 @@ each input partition with a lag has moved. Its group says so, whether the offset
 Where rows become visible by a commit of their own, new ones must have.
 
 Meanwhile the members of a process that has ended are removed from their group at once. That is what the end of their
-sessions would do, 45 seconds later by default.
+sessions would do, 45 seconds later by default. The history has the event `members-removed` for it.
 """
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
@@ -32,6 +32,7 @@ from onceproof.harness.record.events import (
     Exited,
     FaultOutcome,
     Finished,
+    MembersRemoved,
     Outcome,
     RequestAnswered,
     Spawned,
@@ -99,9 +100,21 @@ def remove_members(context: FaultContext, workers: Iterable[int]) -> bool:
                 if tracker
                 else [m.member_id for m in context.cluster.admin.members(group) if context.workers.is_member(worker, m)]
             )
-            bootstrap = context.cluster.bootstrap(topology.OBSERVER_LANE)
-            removed += leave_group.remove(bootstrap, group, [each for each in members if each])
+            removed += _remove(context, worker, group, [each for each in members if each])
     return bool(removed)
+
+
+def remove_ended(context: FaultContext, workers: Collection[int]) -> None:
+    """Remove workers whose processes have ended from all of their groups."""
+    remove_members(context, workers)
+    _leave_other_groups(context, workers)
+
+
+def _remove(context: FaultContext, worker: int, group: str, members: Sequence[str]) -> list[str]:
+    removed = leave_group.remove(context.cluster.bootstrap(topology.OBSERVER_LANE), group, members)
+    if removed:
+        context.note(MembersRemoved(role=f"worker-{worker}", group=group, members=removed))
+    return removed
 
 
 def _leave_other_groups(context: FaultContext, workers: Iterable[int]) -> None:
@@ -113,7 +126,7 @@ def _leave_other_groups(context: FaultContext, workers: Iterable[int]) -> None:
         members = [each for each in tracker.members.get(worker, set()).copy() if each]
         for group in tracker.profile.groups.get(worker, frozenset()) - {context.names.pipeline.stage_of(worker).group}:
             if tracker.memberships.protocols.get(group) == memberships.CONSUMER:
-                leave_group.remove(context.cluster.bootstrap(topology.OBSERVER_LANE), group, members)
+                _remove(context, worker, group, members)
 
 
 class RecoveryWatch:
@@ -180,8 +193,7 @@ class RecoveryWatch:
         new = self.context.history.since(self._first + len(self._events))
         self._events += new
         ended = [each.worker for each in new if isinstance(each, Exited) and each.source.startswith("worker-")]
-        remove_members(self.context, ended)
-        _leave_other_groups(self.context, ended)
+        remove_ended(self.context, ended)
 
     @contextmanager
     def following(self) -> Iterator[None]:

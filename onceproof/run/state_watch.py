@@ -27,6 +27,7 @@ from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.frames import columns
 
 _FIELDS = [name for name in RESTED.columns if name != "topic"]
+_REPLAY_S = 10.0  # that it takes at least to replay the model, if many keys differ
 
 
 def can_watch(pipeline: Pipeline) -> bool:
@@ -78,7 +79,10 @@ class StateWatch:
         shortest_s, longest_s = rest.state_patience_s(context)
         quiet_s = time.monotonic() - self._since
         in_windows = (pipeline.expectation.windowed or pipeline.emits_later) and self.absent == self._differing
-        return "" if quiet_s >= longest_s or (quiet_s >= shortest_s and (in_windows or self._is_wrong())) else says
+        if quiet_s >= longest_s or (quiet_s >= shortest_s and in_windows):
+            return ""
+        is_worth_asking = quiet_s >= shortest_s and longest_s - quiet_s > _REPLAY_S
+        return "" if is_worth_asking and self._is_wrong() else says
 
     def _is_wrong(self) -> bool:
         if self._wrong is None:

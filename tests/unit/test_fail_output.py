@@ -8,7 +8,7 @@ import pytest
 
 from onceproof.faults._recovery import Recovery
 from onceproof.harness.model.workload import Claim
-from onceproof.harness.record.events import Outcome
+from onceproof.harness.record.events import CallsAnswered, Outcome
 
 
 @pytest.mark.parametrize(
@@ -20,6 +20,7 @@ def test_fetches_do_not_end_an_outage(transactional, position, ends_early):
     workers = SimpleNamespace(incarnations=SimpleNamespace(workers=[0]))
     waits = []
     recovery = SimpleNamespace(
+        id="0-fail-output",
         context=SimpleNamespace(workers=workers, names=SimpleNamespace(pipeline=pipeline)),
         of=lambda kind: [progress] * (kind is Outcome),
         idle=lambda seconds: waits.append(time.sleep(seconds)),
@@ -27,3 +28,22 @@ def test_fetches_do_not_end_an_outage(transactional, position, ends_early):
     recovery.until = partial(Recovery.until, recovery)
     Recovery.await_giving_up(recovery, 0.5)
     assert (not waits) == ends_early
+
+
+@pytest.mark.parametrize(
+    ("acknowledged", "until_rejected", "ends_early"), [([], True, True), ([0], True, False), ([], False, False)]
+)
+def test_an_outage_may_end_when_every_request_is_rejected(acknowledged, until_rejected, ends_early):
+    answers = CallsAnswered(at=time.monotonic() + 60, t=0.0, n=1, workers=acknowledged, failed=[0])
+    pipeline = SimpleNamespace(claim=Claim(transactional=False, position="none"))
+    workers = SimpleNamespace(incarnations=SimpleNamespace(workers=[0]))
+    noted = []
+    recovery = SimpleNamespace(
+        id="0-fail-output",
+        context=SimpleNamespace(workers=workers, names=SimpleNamespace(pipeline=pipeline), note=noted.append),
+        of=lambda kind: [answers] * (kind is CallsAnswered),
+        idle=time.sleep,
+    )
+    recovery.until = partial(Recovery.until, recovery)
+    Recovery.await_giving_up(recovery, 0.5, until_rejected=until_rejected)
+    assert [event.what for event in noted] == ["ended-early"] * ends_early

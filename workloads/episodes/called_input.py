@@ -53,7 +53,8 @@ class Disturbing:
 class CalledInput:
     """`usual` has the status that each call gets without faults, by its position; None while that is measured.
 
-    `answered` has the instances that have acknowledged a write since the set was emptied.
+    `answered` has the instances that have acknowledged a write since the set was emptied, and `failed` those that have
+    answered one with an error.
     """
 
     def __init__(self, stream: Stream, usual: Mapping[int, int] | None, *, timeout_s: float = TIMEOUT_S) -> None:
@@ -65,6 +66,7 @@ class CalledInput:
         self.caller = Caller(self._callee, is_idempotent=self.source["idempotent"] and not is_sql(self.source))
         self.disturbings: deque[Disturbing] = deque()
         self.answered: set[int] = set()
+        self.failed: set[int] = set()
 
     def call(self, step: Step, session: Session, turn: int, then: Callable[[Result], None]) -> None:
         """Begin a call as the next input. Raises MissingReference."""
@@ -113,6 +115,8 @@ class CalledInput:
         assert step.call is not None
         reply = result.reply
         if result.ending:
+            if reply.status and reply.worker is not None:
+                self.failed.add(reply.worker)
             return
         session.responses.setdefault(step.source, {})[step.call.position] = reply.content
         if step.call.only_reads:

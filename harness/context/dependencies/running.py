@@ -131,11 +131,15 @@ class Dependencies:
 
     def count_requests(self) -> None:
         """Note the beginning or the end of the load."""
-        self._requests.append({name: tap.requests for name, tap in self.links.taps.items()})
+        self._requests.append(self._counts())
 
     def idle(self) -> list[str]:
-        """Return the linked ones that got no request between these two."""
-        return [name for before, after in pairwise(self._requests) for name in before if before[name] == after[name]]
+        """Return the linked ones that got no request between these two, or so far if the load has not ended."""
+        counts = [*self._requests, self._counts()][:2]
+        return [name for before, after in pairwise(counts) for name in before if before[name] == after[name]]
+
+    def _counts(self) -> dict[str, int]:
+        return {name: tap.requests for name, tap in self.links.taps.items()}
 
     def usage(self) -> Iterator[DependencyUsed]:
         """Yield the event of each declared one to which an instance has sent something."""

@@ -54,6 +54,7 @@ class Case:
     - `id`: its name.
     - `faults`: the keys of its faults, as a scenario has them. `name` defaults to the fault that supplies the case.
       Without `at_s` or `when`, the first starts after 3 s, and each other one when the one before it is healed.
+    - `does`: what it does, in one sentence for the page of a battery. The default is `about` of its fault.
     - `subject`: the input, output or service, if there is such a case for each. All but the first are `ID:SUBJECT`.
     - `skipped`: why it does not fit. A battery lists it with this reason.
     - `suits`: false if it is for another kind of pipeline. It is then not listed, but `battery --only` can name it.
@@ -65,12 +66,14 @@ class Case:
     - `one_instance`: whether an exploration tries it with a single instance of the application.
     - `order`: its place among the plans of a battery.
     - `turn`: whether a battery tries it before or after all others.
+    - `is_likely`: whether it often finds a mistake, so that a shared run begins with it.
     - `waits_s`: an estimate of how much longer than `lasts_s` it takes.
     - `scenario`, `seed`: those of its own run, where a strategy chooses them.
     """
 
     id: str
     faults: Sequence[Keys] = ()
+    does: str = ""
     subject: str = ""
     skipped: str = ""
     suits: bool = True
@@ -81,6 +84,7 @@ class Case:
     one_instance: bool = False
     order: float = inf
     turn: Literal["first", "usual", "last"] = "usual"
+    is_likely: bool = False
     waits_s: float = 0.0
     scenario: Scenario | None = None
     seed: int | None = None
@@ -138,4 +142,5 @@ def _of_fault(name: str, scenario: Scenario, observed: Observed) -> Iterator[Cas
                 f"fault {name!r}: cases: {case.id}: faults: none; allowed: at least one, or `skipped` with the reason "
                 "why this case has no fault"
             )
-        yield replace(case, faults=[{"name": name, **keys} for keys in case.faults])
+        does = case.does or str(getattr(registry.fault(name), "about", ""))
+        yield replace(case, does=does, faults=[{"name": name, **keys} for keys in case.faults])

@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from onceproof.harness.record.events.base import FailureEvent, FaultEvent, Scalar
+from onceproof.harness.record.events.base import Event, FailureEvent, FaultEvent, Scalar
 
 
 class FaultBegins(FaultEvent):
@@ -64,9 +64,13 @@ class FaultNotDone(FaultEvent):
 
 
 class FaultMissed(FaultNotDone):
-    """A fault was not injected, or the condition that it waited for did not occur."""
+    """A fault was not injected, or the condition that it waited for did not occur.
+
+    It is `left_out` if a battery has decided so during the run.
+    """
 
     kind: ClassVar = "fault-missed"
+    left_out: bool = False
 
 
 class FaultFailed(FaultNotDone, FailureEvent):
@@ -115,6 +119,15 @@ class KillAimed(FaultEvent):
     missed: str
 
 
+class MembersRemoved(Event):
+    """The `members` of a killed or paused worker were removed from a group, before their sessions had ended."""
+
+    kind: ClassVar = "members-removed"
+    role: str
+    group: str
+    members: list[str]
+
+
 class OutputsDisturbed(FaultEvent):
     """The writes to these `outputs` failed or were held, as `mode` says, from `since` until now.
 
@@ -148,6 +161,7 @@ class Noted(FaultEvent):
     data: dict[str, Scalar] = Field(default_factory=dict)
 
 
+EPISODES_DIFFER = "episodes-differ"  # noted when they do so after a fault, with the `inputs` that were sent by then
 TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few brokers for any write
 
 

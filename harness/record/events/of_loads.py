@@ -2,6 +2,8 @@
 
 from typing import ClassVar, Literal
 
+from pydantic import Field
+
 from onceproof.harness.record.events.base import FaultEvent, ProcessEvent, Range
 
 
@@ -68,10 +70,14 @@ class RowsCommittedLate(FaultEvent):
 
 
 class CallsAnswered(ProcessEvent):
-    """These instances have acknowledged requests that write, since the last such event."""
+    """These instances have acknowledged requests that write, since the last such event.
+
+    Those in `failed` have answered such a request with an error.
+    """
 
     kind: ClassVar = "calls-answered"
     workers: list[int]
+    failed: list[int] = Field(default_factory=list)
 
 
 class BulkSent(ProcessEvent):
