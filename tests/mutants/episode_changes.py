@@ -47,6 +47,14 @@ def set_total(data: EpisodeData, cents: int, episode: int = BURST) -> Expected:
     return found("wrong-aggregate", "totals", episode)
 
 
+def set_first_totals(data: EpisodeData, cents: int, *, episodes: int) -> Expected:
+    """Do that in the first episodes of the load that have both orders of the first customer."""
+    with_both = sorted(copy["episode"] for copy in data.copies if copy["episode"] >= BURST and copy["length"] > 1)
+    for episode in with_both[:episodes]:
+        set_total(data, cents, episode)
+    return {"wrong-aggregate": {("totals", -1, episode) for episode in with_both[:episodes]}}
+
+
 def move_revenue(data: EpisodeData, cents: int) -> Expected:
     row = effect(data, "revenue", "main", SHARED)
     set_cells(row, {"cents": str(int(json.loads(row["content"])["cents"]) + cents)})
@@ -115,6 +123,19 @@ def add_control(run: RunData) -> EpisodeData:
     run.control = deepcopy(run.episodes)
     remove_repeats(run.control)
     return run.control
+
+
+def end_calmly(run: RunData, episodes: int) -> None:
+    """Let the last so many episodes begin after the faults were over, and all others before."""
+    over = max(event["at"] for event in run.events if event["event"] in ("fault-healed", "fault-outcome"))
+    copies = sorted(run.episodes.copies, key=lambda copy: copy["episode"])
+    for nth, copy in enumerate(copies, episodes - len(copies)):
+        copy["began"] = over + (nth + 0.5) / 1000
+        copy["ended"] = copy["began"] + 0.0001
+
+
+def of_load(run: RunData) -> int:
+    return sum(copy["episode"] >= BURST - 1 for copy in run.episodes.copies)
 
 
 def leave_last_uncommitted(run: RunData) -> int:

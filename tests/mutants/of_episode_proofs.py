@@ -7,12 +7,15 @@ from tests.mutants.episode_changes import (
     STANDARD,
     add_control,
     effect,
+    end_calmly,
     ignore_oil,
     lose_record,
     move_revenue,
     never_write,
+    of_load,
     remove_repeats,
     repeat_record,
+    set_first_totals,
     set_total,
 )
 from tests.mutants.of_episodes import TOPIC_EXACTLY_ONCE, of_episodes
@@ -36,6 +39,45 @@ def control_absent(run: RunData) -> Expected:
     """Nothing is asserted: a total lacks an order, the revenue has one too many, and there is no control run."""
     set_total(run.episodes, 100)
     move_revenue(run.episodes, 250)
+    return {}
+
+
+@of_episodes()
+def calm_episodes_in_place_of_control(run: RunData) -> Expected:
+    """Ten totals lack an order, and more than half of the episodes came after the faults and are right."""
+    end_calmly(run, of_load(run) // 2 + 1)
+    return set_first_totals(run.episodes, 100, episodes=10)
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def too_few_calm_episodes(run: RunData) -> Expected:
+    """Nothing is asserted: what happens to every Nth episode may not have recurred among the calm ones."""
+    end_calmly(run, (of_load(run) - 1) // 2)
+    set_first_totals(run.episodes, 100, episodes=12)
+    return {}
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def calm_episodes_right_by_chance(run: RunData) -> Expected:
+    """Nothing is asserted: two totals lack an order, and sampling would often spare half of the episodes."""
+    end_calmly(run, of_load(run) // 2 + 1)
+    set_first_totals(run.episodes, 100, episodes=2)
+    return {}
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def calm_episodes_differ(run: RunData) -> Expected:
+    """Nothing is asserted: the episodes whose totals lack an order came after the faults."""
+    end_calmly(run, of_load(run))
+    set_first_totals(run.episodes, 100, episodes=10)
+    return {}
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def calm_episodes_and_a_prize(run: RunData) -> Expected:
+    """Nothing is asserted: no dropped or repeated order gives these totals, so the first customers may be meant to."""
+    end_calmly(run, of_load(run) // 2 + 1)
+    set_first_totals(run.episodes, 5_350, episodes=10)
     return {}
 
 

@@ -48,6 +48,7 @@ def judge(case: Case) -> None:
         case.add("aborted-read", output, -1, -1)
     objection = _objection(case, run)
     is_steady = all(difference.episode != _STANDARD for difference in run.differences)
+    is_calm = is_steady and _ends_calmly(case, run)
     for difference in run.differences:
         output = difference.output
         if any(question.startswith((f"{output}.", f"{output}:")) for question in scenario["effects"]["questions"]):
@@ -55,6 +56,8 @@ def judge(case: Case) -> None:
         elif difference.doubt:
             kind = "stalled" if difference.doubt in ("may-come", "not-processed") else "indeterminate"
             case.wonder(kind, difference.doubt, output)
+        elif objection == "no-control-run" and difference.as_if and difference.episode != SHARED and is_calm:
+            case.add(difference.cls, output, -1, difference.episode)
         elif objection and not (difference.as_if == "repeated" and difference.episode != SHARED and is_steady):
             case.wonder("indeterminate", objection, output)
         else:
@@ -83,6 +86,21 @@ def _objection(case: Case, run: "_Episodes") -> str:
     damaged = {difference.episode for difference in calm.differences}
     modes = {copy["mode"] for copy in calm.data.copies if copy["episode"] in damaged}
     return "differ-in-batches" if modes == {"burst"} else "differ-without-faults"
+
+
+def _ends_calmly(case: Case, run: "_Episodes") -> bool:
+    """Whether the load after the last fault is right, is at least half of it, and is hardly so by chance."""
+    ends = [event["at"] for event in case.run.events if event["event"] in ("fault-healed", "fault-outcome")]
+    load = [copy for copy in run.data.copies if copy["episode"] >= _STANDARD + len(run.beginnings)]
+    calm = {copy["episode"] for copy in load if ends and copy["began"] > max(ends)}
+    own = (difference for difference in run.differences if difference.episode != SHARED and not difference.doubt)
+    damaged = {difference.episode for difference in own if difference.as_if}
+    chance = (1 - len(calm) / len(load)) ** len(damaged)
+    return (
+        chance <= 0.001
+        and 2 * len(calm) >= len(load)
+        and calm.isdisjoint(difference.episode for difference in run.differences)
+    )
 
 
 def _judge_standard(case: Case, run: "_Episodes") -> None:

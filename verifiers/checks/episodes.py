@@ -12,6 +12,7 @@ question. Any other is a finding if one of these holds:
 
 - It is exactly what repeated steps give, and the standard episode has not changed since it was measured.
 - A control run without faults has the same standard and no difference.
+- There is no control run, but the calm episodes at the end of the run vouch for it (`harness/episodes/calm.py`).
 - The description says that episodes are `independent`.
 
 Otherwise the episodes may just have influenced each other, which is a reason too. So is a standard that proves nothing:
@@ -23,7 +24,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import blind_spots, evidence, outcome, shared, words
+from onceproof.harness.episodes import blind_spots, calm, evidence, outcome, shared, words
 from onceproof.harness.episodes.differences import Difference, Doubt
 from onceproof.harness.episodes.masking import without_drawn_ids
 from onceproof.harness.episodes.shared import SharedDifference
@@ -33,6 +34,7 @@ from onceproof.verifiers.evidence.check import Check, Finding, Judged, Limit, Ne
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
 
 CLAIM = "each copy of the samples has the effects that the samples have without faults"
+_NO_CONTROL = "no-control-run"
 _LATER = 'if the program finishes such work later, set by = "quiet: 300s" in [done]'
 _OF_DOUBTS: Mapping[Doubt, Reason] = {
     "may-come": Reason(
@@ -97,9 +99,11 @@ def _judge(tables: Tables) -> Judged:
     objection = _objection(tables, run) if decided else None
 
     def is_proved(difference: Difference | SharedDifference) -> bool:
-        return not difference.doubt and (
-            objection is None or (outcome.is_repeat(difference) and run.has_steady_standard)
-        )
+        if difference.doubt:
+            return False
+        if objection is None or (outcome.is_repeat(difference) and run.has_steady_standard):
+            return True
+        return objection.code == _NO_CONTROL and calm.can_vouch_for(difference) and run.ends_calmly
 
     proved = replace(
         found,
@@ -133,11 +137,11 @@ def _objection(tables: Tables, run: StoredEpisodes) -> Reason | None:
     control = episodes.of_control(tables)
     if control is None and tables.events.first(FaultBegins):
         says = "no control run without faults has come to rest, so nothing shows that a fault is the cause"
-        return Reason(kind="indeterminate", code="no-control-run", says=says)
-    calm = control or run
-    if not calm.outcome.differences and _compared_standard(calm) == _compared_standard(run):
+        return Reason(kind="indeterminate", code=_NO_CONTROL, says=says)
+    undisturbed = control or run
+    if not undisturbed.outcome.differences and _compared_standard(undisturbed) == _compared_standard(run):
         return None
-    modes = {copy.mode for copy, _ in calm.outcome.damages}
+    modes = {copy.mode for copy, _ in undisturbed.outcome.damages}
     batching = ", but only if their steps come in one batch" if modes == {"burst"} else ""
     says = (
         f"episodes differ without any fault{batching}; if they must not, set independent = true in [episodes]; if "

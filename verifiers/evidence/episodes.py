@@ -11,7 +11,7 @@ from functools import cached_property
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.episodes import evidence, outcome, promises
+from onceproof.harness.episodes import calm, evidence, outcome, promises
 from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.effect import SHARED, Effect
 from onceproof.harness.episodes.outcome import Outcome
@@ -124,6 +124,16 @@ class StoredEpisodes:
     def has_steady_standard(self) -> bool:
         """Whether the standard episode has at the end what it had when it was measured."""
         return all(copy.episode != STANDARD for copy, _ in self.outcome.damages)
+
+    @cached_property
+    def ends_calmly(self) -> bool:
+        """Whether the episodes after the last fault show what a control run would (`harness/episodes/calm.py`)."""
+        since = calm.calm_since(self._tables.plan.scenario, self._tables.events)
+        if since is None:
+            return False
+        of_load = self._copies.where(F.col("episode") >= first_of_load(self.standard.steps))
+        [(every, later)] = rows(of_load.agg(F.count("*"), F.count_if(F.col("began") > since)))
+        return calm.is_clean(self.outcome, since, earlier=every - later, calm=later)
 
     def inputs(self, episodes: Collection[int]) -> dict[tuple[int, int], tuple[int, int, int | None]]:
         """Return the number, the partition index and the offset of each step of some episodes, by episode and step."""
