@@ -24,6 +24,7 @@ from onceproof.harness.record.events import (
     Died,
     Event,
     FaultHealed,
+    FaultMissed,
     FaultNotDone,
     FaultOutcome,
     FaultTarget,
@@ -152,6 +153,8 @@ class Monitor:
                 return f"fault {event.fault}: healed"
             case LoadRested():
                 return f"fault {event.fault}: the load was paused, and the state was saved for the verdict"
+            case FaultMissed() if event.left_out:  # the battery tells of its plans itself
+                return ""
             case FaultNotDone():
                 return f"{event.kind}: {event.fault}: {event.reason}"
             case NodeExited():

@@ -8,12 +8,14 @@ have recovered, and leaves `fault-outcome`.
 
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import takewhile
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.base.waits import awaiting
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.admin_api.described import OPEN_STATES
 from onceproof.harness.context import recovery, settled
@@ -53,7 +55,10 @@ def _is_of(fault: str, event: FaultInjected | FaultNotDone) -> bool:
 
 
 class Nemesis:
-    """The faults of a run, one thread each. `traces` is told when each begins, and when it is over."""
+    """The faults of a run, one thread each. `traces` is told when each begins, and when it is over.
+
+    `why_left_out` is asked when a fault has its turn, and may hold it back.
+    """
 
     def __init__(self, context: FaultContext, traces: LossTraces | None = None) -> None:
         self._context, self._traces = context, traces
@@ -64,6 +69,7 @@ class Nemesis:
         self._ended = {fault.id: threading.Event() for fault in context.plan.faults}  # healed, or given up
         faults = context.plan.faults
         self._followed = {faults[each.spec.after].id for each in faults if each.spec.after is not None}
+        self.why_left_out: Callable[[PlannedFault[FaultSpec]], str] = lambda _: ""
         self._started = 0.0
         self._transactions: dict[int, int] = {}  # the latest one of each worker
         self._before_load: dict[int, int] = {}
@@ -134,6 +140,9 @@ class Nemesis:
         context = self._context
         try:
             self._wait_for_turn(planned)
+            if reason := self.why_left_out(planned):
+                context.note(FaultMissed(fault=planned.id, reason=reason, left_out=True))
+                return
             if planned.spec.recover and not planned.spec.awaits_recovery:
                 self._run_to_recovery(planned)
                 return
@@ -148,12 +157,13 @@ class Nemesis:
         except (Exception, SystemExit) as error:  # the run records it and continues to its end
             context.note(FaultFailed.of(error, f"{type(error).__name__}: {error}", fault=planned.id))
         finally:
-            for moment, when in planned.spec.stops.items():
-                context.workers.proceed(when.worker, planned.id + moment)
             self._end(planned)
 
     def _end(self, planned: PlannedFault[FaultSpec]) -> None:
+        """A run that is interrupted does not wait for this, so the request proxy and the workers may be gone."""
         try:
+            for moment, when in planned.spec.stops.items():
+                self._context.workers.proceed(when.worker, planned.id + moment)
             if self._traces is not None:
                 self._traces.end(planned, recovered=planned.spec.recover or planned.id not in self._followed)
         except Exception as error:
@@ -221,7 +231,10 @@ class Nemesis:
         elif spec.at_s is not None and not planned.traits.before_load:
             started = self._started if first and not spec.from_start else time.monotonic()
             self._wait_for_first_commit(spec)
-            if context.aborted.wait(max(0.0, started + spec.at_s - time.monotonic())):
+            left_s = max(0.0, started + spec.at_s - time.monotonic())
+            with awaiting(f"the time of fault {planned.id} to come", left_s):
+                is_given_up = context.aborted.wait(left_s)
+            if is_given_up:
                 raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
 
     def _wait_for_first_commit(self, spec: FaultSpec) -> None:
@@ -271,7 +284,8 @@ class Nemesis:
         """
         context, app = self._context, self._context.plan.scenario.app
         since = len(context.history)
-        context.aborted.wait(planned.spec.lasts_s)
+        with awaiting(f"the time of fault {planned.id} to pass", planned.spec.lasts_s):
+            context.aborted.wait(planned.spec.lasts_s)
         if not must_commit_under(planned, context.plan, context.history.events()):
             return
         try:

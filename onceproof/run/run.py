@@ -58,13 +58,14 @@ from onceproof.harness.model.plans import plan as plans
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import address
 from onceproof.harness.record import manifest
-from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Outcome, Sent
+from onceproof.harness.record.events import FaultBegins, HarnessFailed, NodeExited, NotTidied, Outcome, Sent
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import backlog, description_watch, failed, quiesce, ready, reference, setup, wire
 from onceproof.run.ageing import Ageing
 from onceproof.run.episodes import control
 from onceproof.run.episodes.conduct import EpisodeConduct
+from onceproof.run.episodes.lookout import Lookout, Steering
 from onceproof.run.loss_traces import LossTraces
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
@@ -82,6 +83,7 @@ PROGRAMS = Programs(
     observer=processes.OBSERVER,
 )
 _WORK_MARGIN_S = 900.0
+_WAIT_LINE_MAX = 900
 T = TypeVar("T")
 
 
@@ -120,6 +122,8 @@ class Run:
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
         self.before_load: Callable[[], None] = lambda: None  # called before the first input, and before the first fault
         self.on_request: Callable[[Mapping[str, Any]], None] = lambda _: None  # gets what the request proxy reports
+        self.on_load: Callable[[], object] = lambda: None  # called when the load has begun
+        self.steering: Steering | None = None
         self._interrupted = False
         self._is_recorded = False  # whether only the verdict is left
 
@@ -168,7 +172,7 @@ class Run:
         self._monitor = Monitor(self.context, self.progress)
         self._ageing = Ageing(self.context, self.folder)
         self.history.listen(Pacing(self.context))
-        self._episodes: EpisodeConduct | None = None
+        self.episodes: EpisodeConduct | None = None
         self._exits: Watch | None = None
         self._started_wall = time.time()
         self._say, self._on_cluster = self.progress.say, True
@@ -299,10 +303,11 @@ class Run:
 
     def _run_control(self) -> None:
         """Give the cluster to a run without faults, if episodes differ in a way that needs one."""
-        is_disturbed = self.plan.faults or any(load.aborted for load in self.plan.scenario.loads.values())
-        if self._episodes and self._episodes.needs_control and is_disturbed and self.workers.processes.replay is None:
+        has_bait = any(load.aborted for load in self.plan.scenario.loads.values())
+        is_disturbed = has_bait or self.history.events().first(FaultBegins)
+        if self.episodes and self.episodes.needs_control and is_disturbed and self.workers.processes.replay is None:
             self.progress.say("some episodes differ, so a control run sends as many again without faults")
-            control.add(self.context, self.folder, self._episodes, self._hand_over("control"))
+            control.add(self.context, self.folder, self.episodes, self._hand_over("control"))
 
     def _hand_over(self, phase: str) -> Callable[..., "Run"]:
         """Leave the cluster, and return what makes a further run on it."""
@@ -331,6 +336,7 @@ class Run:
         crashes.
         """
         self.progress.phase("work")
+        self.progress.about_wait = self._about_wait
         try:
             watched = backlog.watched(self.context) if self._backlog else nullcontext()
             with watched, description_watch.explained(self.context):
@@ -382,14 +388,31 @@ class Run:
         self.dependencies.count_requests()
         self._ageing.start()
         if self._faults:
-            self._nemesis.start()
-            self._nemesis.wait(self.plan.lasts_s + _WORK_MARGIN_S)
+            self._run_faults()
         else:
             self._nemesis.leave_out()
         self._ageing.wait()
         self.workers.processes.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
         self.dependencies.count_requests()
         self.new_ports = listening.chosen_ports() - ports
+
+    def _run_faults(self) -> None:
+        lookout = None
+        if self.episodes and self.steering:
+            lookout = Lookout(self.context, self.episodes, self.steering, self.progress.say)
+            self._nemesis.why_left_out = lookout.why_left_out
+        self._nemesis.start()
+        self._nemesis.wait(self.plan.lasts_s + _WORK_MARGIN_S)
+        if lookout:
+            lookout.await_calm_episodes()
+
+    def _about_wait(self, wait: str) -> str:
+        """Add what the workers do to the line about a wait, if they run."""
+        incarnations = self.workers.incarnations
+        with suppress(LookupError):
+            if self._on_cluster and any(incarnations.process(worker).running for worker in incarnations.workers):
+                wait = f"{wait}; {self.workers.whereabouts()}"
+        return self._redact(wait)[:_WAIT_LINE_MAX]
 
     def _start_before_load(self) -> None:
         if early := self._faults and any(each.spec.from_start for each in self.plan.faults):
@@ -436,12 +459,13 @@ class Run:
         if self.names.pipeline.expectation.episodes:
             early = (fault.traits for fault in self.plan.faults if fault.traits.before_load)
             hits_first_batch = self._faults and not all(traits.before_start for traits in early)
-            self._episodes = EpisodeConduct(self.context, self.folder, self._master, self.progress.say)
-            self.workers.processes.episodes = self._episodes.begin(measures=not hits_first_batch)
+            self.episodes = EpisodeConduct(self.context, self.folder, self._master, self.progress.say)
+            self.workers.processes.episodes = self.episodes.begin(measures=not hits_first_batch)
         self.context.visible.begin()
         if self._faults:
             self._nemesis.arm()
         self.workers.send_load()
+        self.on_load()
         self.history.wait(
             "the generator's first records",
             Sent,
@@ -495,7 +519,7 @@ class Run:
         self.progress.phase("quiesce")
         self.workers.failures.check()
         ready.learn_groups(self.context, self.folder)
-        quiesce.quiesce(self.context, self.folder, self._master, episodes=self._episodes)
+        quiesce.quiesce(self.context, self.folder, self._master, episodes=self.episodes)
         self._monitor.stop()
 
     def collect(self) -> None:
@@ -524,8 +548,8 @@ class Run:
                 "the database has prepared transactions that were never committed, so onceproof has rolled them "
                 f"back before it reads the outputs: {len(left):,}"
             )
-        if self._episodes:
-            self._episodes.store()
+        if self.episodes:
+            self.episodes.store()
             if self.workers.processes.replay:  # of a control run, nothing else is read
                 return
         with self._with_spark():

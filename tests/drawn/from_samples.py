@@ -23,6 +23,7 @@ from typing import NamedTuple
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model.scenarios import scenario as scenarios
+from onceproof.run.episodes.lookout import Steering
 from onceproof.run.spark_turn import outlive_call
 from onceproof.suite.drafting import draft
 from onceproof.suite.drafting.questions import Answers
@@ -71,6 +72,11 @@ def _with_fault(text, owner, name):
     return scenarios.parse(tables | changes, where=name)
 
 
+def _steer(run):
+    """Let the run end as that of a battery does, with calm episodes in place of a control run."""
+    run.steering = Steering()
+
+
 def _attempt(owner, seed, number, clusters, folder):
     began = time.monotonic()
     drafted, answers = _init(owner, clusters, folder)
@@ -78,7 +84,7 @@ def _attempt(owner, seed, number, clusters, folder):
     if drafted.questions:
         left = ", ".join(question.name for question in drafted.questions)
         return Attempt(NEEDS_QUERY, f"{number:2} {NEEDS_QUERY} | {owner.drawn} | open: {left} | {folder} | {of_init}")
-    with chdir(folder), Runner(folder=folder / "runs", shared_clusters=clusters) as runner:
+    with chdir(folder), Runner(folder=folder / "runs", shared_clusters=clusters, on_prepared=_steer) as runner:
         scenario = _with_fault(drafted.text, owner, name_of(seed, number))
         runner.check({scenario.name: scenario})
         finished = runner.run(scenario, seed + number)

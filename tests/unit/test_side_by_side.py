@@ -207,7 +207,7 @@ def test_a_finding_beside_others_counts_whether_or_not_it_was_repeated_alone(mac
     [
         *((each, "", "lanes") for each in ("no-faults", "zombie@produced", "cut@begun", "delete-records", "outage")),
         *((each, "", "cluster") for each in ("kill-leader", "roll-brokers", "power-failure", "aged")),
-        ("no-faults", 'names = "fixed"', "machine"),
+        ("no-faults", 'names = "fixed"', "cluster"),
         ("no-faults", 'ready = "tcp: 8080"', "machine"),
         ("no-faults", 'schema_registry = "http://127.0.0.1:8081"', "machine"),
     ],

@@ -23,6 +23,7 @@ from onceproof.workloads.processes.streams import Stream
 _PART_ROWS = 10_000
 _WAITING_MAX = 5_000  # episodes
 _LAST_WAIT_S = 120.0  # for the commits that the last episodes wait for; the program may be stuck
+_REST_WAIT_S = 15.0
 _TICK_S = 0.02
 _UNANSWERED_S = 400.0  # without an acknowledged call, which is longer than any fault; the load then ends
 
@@ -112,6 +113,10 @@ class SteadyLoad:
             self.bulk = None
             self._acknowledged_at = time.monotonic()
 
+    def write_copies(self) -> None:
+        """Add a part with the episodes that have ended since the last one, even if there is none."""
+        self._parts.write()
+
     def _enter(self, copy: copies.Copy) -> None:
         self._parts.add(*astuple(copy))
 
@@ -120,6 +125,15 @@ class SteadyLoad:
         if self.called and (acknowledged := copy.length - bool(copy.ending)):
             self.sent += acknowledged
             self._acknowledged_at = time.monotonic()
+
+    def rest(self) -> None:
+        """Send the other steps of the open episodes, and write them down. A stuck program leaves some open."""
+        deadline = time.monotonic() + _REST_WAIT_S
+        while self._sender.open and time.monotonic() < deadline:
+            self._sender.advance(pause_s=0)
+            self._streams[0].poll()
+            time.sleep(_TICK_S)
+        self._parts.write()
 
     def finish(self) -> None:
         """End the open episodes. Shared totals need whole ones, and the run needs its least number of inputs."""

@@ -154,6 +154,9 @@ class Generator:
             command = self._child.changes.pop(0)
             if command["change"] == "resend":
                 self._resendings.append(Resending(command["fault"], command["episodes"]))
+            elif command["change"] == "write-copies":
+                assert self._episodes is not None
+                self._episodes.write_copies()
             elif command["change"] == "disturb-calls":
                 self._disturb_calls(command)
             elif command["change"].endswith("-bulk"):
@@ -195,12 +198,15 @@ class Generator:
         if time.monotonic() - self._answers_reported < _ANSWERS_EVERY_S:
             return
         self._answers_reported = time.monotonic()
-        for called in (called for called in self._called.values() if called.answered):
-            self._child.emit("calls-answered", workers=sorted(called.answered))
+        for called in (called for called in self._called.values() if called.answered or called.failed):
+            self._child.emit("calls-answered", workers=sorted(called.answered), failed=sorted(called.failed))
             called.answered.clear()
+            called.failed.clear()
 
     def _hold(self, command: Mapping[str, Any]) -> None:
         """Wait while a fault changes a topic, or while the load rests. For a rest, the ledger has all that was sent."""
+        if command.get("rests") and self._episodes is not None:
+            self._episodes.rest()
         self._flush()
         if rests := command.get("rests"):
             self._write_ledger()

@@ -6,28 +6,30 @@ Only if a fault must hit the program's first batch is it measured after the faul
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.base.deadlines import coded, until_none
+from onceproof.harness.base.deadlines import coded, until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import copies, evidence, outcome, promises, requests, standard, words
+from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, requests, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
+from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.fields import repeats_a_key
-from onceproof.harness.episodes.outcome import Outcome
+from onceproof.harness.episodes.outcome import Damage, Outcome
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
-from onceproof.harness.record.events import OddRecordsSent
+from onceproof.harness.record.events import Finished, OddRecordsSent
 from onceproof.run import rest
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.backdrop import Backdrop
@@ -42,6 +44,8 @@ _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that 
 _WRONG_S = 3.0
 _MISSING_S = 12.0
 _KEPT_S = 65.0
+_WRITE_DEADLINE_S = 5.0
+_UNDER_WAY_MAX = 500  # episodes that may have effects before the ledger has them
 _SNAPSHOT_S = 20.0  # for the records of the rows that were there before the start
 
 
@@ -56,13 +60,13 @@ class EpisodeConduct:
         self._folder = folder
         self._master = master
         self._say = say
-        self._promises = promises.of_scenario(context.plan.scenario)
+        self.promises = promises.of_scenario(context.plan.scenario)
         self._renaming = read_renaming(processes.sources(), processes.first_id)
         assert isinstance(context.workers, Instances)
         context.workers.dependencies.know_samples(self._renaming.steps)
-        self._steps = len(self._renaming.steps)
+        self.steps = len(self._renaming.steps)
         self._outputs = self._new_outputs()
-        self._mirrors = Mirrors(context.plan.scenario, self._promises.waivers)
+        self._mirrors = Mirrors(context.plan.scenario, self.promises.waivers)
         self._responses = Responses(folder.resolve() / "state")
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
         self._backdrop = Backdrop([])
@@ -71,6 +75,7 @@ class EpisodeConduct:
         self._standard: Standard | None = None
         self._own_copies: list[Copy] = []
         self._sent: dict[str, int] = {}
+        self._lasting: dict[tuple[int, Difference], float] = {}
         self.needs_control = False
 
     def look(self) -> Look:
@@ -158,20 +163,71 @@ class EpisodeConduct:
                 if self._mirrors.follow(latest):
                     changed_at = time.monotonic()
             assert last is not None
-            if self._promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
+            if self.promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
                 changed_at = time.monotonic()
             quiet_s = time.monotonic() - changed_at
+            if quiet_s >= self._quiet_s and not self._mirrors.differ:
+                quiet_s = max(quiet_s, self._lasted_s(last))
             differences = counted(len(last.differences), "difference")
             if last.may_change and quiet_s > _WRONG_S and not has_told:
                 has_told = True
                 self._say(
                     f"the program may still hold work, as in an outbox ({differences} from the standard); waiting "
-                    f"until nothing has changed for {self._patience_s(last):.0f} s"
+                    f"until nothing has changed for {self.patience_s(last):.0f} s"
                 )
-            return "" if quiet_s >= self._patience_s(last) else differences
+            return "" if quiet_s >= self.patience_s(last) else differences
 
         deadline_s = 2 * max(_KEPT_S, self._context.plan.scenario.done.quiet_s or 0) + self._quiet_s
         until_none("the effects to stop changing", remaining, deadline_s=deadline_s, every_s=0.5, abort=self.check)
+
+    def outcome_so_far(self, *, is_resting: bool = False) -> tuple[list[Copy], Outcome]:
+        """Return the episodes that have ended and how they differ. Raises HarnessError.
+
+        The totals are right only if the load `is_resting`.
+        """
+        if self._standard is None:
+            return [], Outcome(damages=(), shared=(), allowed={})
+        sent = self._copies() if is_resting else self._copies_so_far()
+        look = self._backdrop.remove(self._whole_look())
+        reader = deepcopy(self._reader)  # it learns from what it reads
+        return sent, self._outcome(sent, reader.read(look, self._episodes(sent) + _UNDER_WAY_MAX))
+
+    def count_around(self, moment: float) -> tuple[int, int]:
+        """Return how many episodes of the load have begun until a moment, and how many since."""
+        return _count_around(self._copies_so_far()[len(self._own_copies) :], moment)
+
+    def note_lasting(self, damages: Iterable[Damage], *, since: float) -> None:
+        """Note damages that have stayed as they are since a moment after which there is no fault."""
+        self._lasting = {(copy.episode, difference): since for copy, difference in damages}
+
+    @property
+    def moves_totals(self) -> bool:
+        """Whether an episode changes effects that belong to no single one."""
+        return self._standard is not None and self._standard.shared_before != self._standard.shared_after
+
+    @property
+    def outputs_reached(self) -> set[str]:
+        """The outputs on which the standard has effects."""
+        return {*self._standard.outputs, *self._standard.shared_outputs} if self._standard else set()
+
+    def _lasted_s(self, found: Outcome) -> float:
+        """Return for how long all of these differences were seen during the load."""
+        since = [self._lasting.get((copy.episode, difference)) for copy, difference in found.damages]
+        if found.shared or found.other_endings or not since or None in since:
+            return 0.0
+        return time.monotonic() - max(filter(None, since))
+
+    def _copies_so_far(self) -> list[Copy]:
+        """Let the generator add the episodes that have ended to the ledger, and read them. Raises DeadlineError."""
+        parts = len(self._parts_of_copies())
+        self._context.workers.processes.children["generator"].send("change", change="write-copies")
+
+        def is_written() -> bool:
+            has_finished = self._context.history.events().first(Finished, source="generator") is not None
+            return has_finished or len(self._parts_of_copies()) > parts
+
+        until("the generator to write its ledger", is_written, deadline_s=_WRITE_DEADLINE_S, every_s=0.01)
+        return self._copies()
 
     def store(self) -> None:
         """Read all outputs afresh, since a log may have lost records, and write them among the run's tables."""
@@ -194,7 +250,18 @@ class EpisodeConduct:
         if self._context.plan.scenario.episodes.invariants:
             evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
         self._mirrors.store(look, self._folder / evidence.OF_RUN, redaction.text)
-        self.needs_control = self._outcome(sent, effects).needs_control and not self._promises.independent
+        found = self._outcome(sent, effects)
+        self.needs_control = self._without_vouched(found, sent).needs_control and not self.promises.independent
+
+    def _without_vouched(self, found: Outcome, sent: Sequence[Copy]) -> Outcome:
+        """Return an outcome without the damages for which the calm episodes take the place of a control run."""
+        since = calm.calm_since(self._context.plan.scenario, self._context.history.events())
+        if since is None:
+            return found
+        earlier, calm_ones = _count_around(sent[len(self._own_copies) :], since)
+        if not calm.is_clean(found, since, earlier=earlier, calm=calm_ones):
+            return found
+        return replace(found, damages=[damage for damage in found.damages if not calm.can_vouch_for(damage[1])])
 
     @property
     def load(self) -> tuple[int, int]:
@@ -208,7 +275,8 @@ class EpisodeConduct:
         is_answered = all(step.call for step in self._renaming.steps)
         return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
-    def _patience_s(self, found: Outcome) -> float:
+    def patience_s(self, found: Outcome) -> float:
+        """Return for how long these differences must stay as they are before they are final."""
         may_go_on = found.other_endings or self._mirrors.differ
         if not may_go_on and all(difference.doubt == "question" for difference in found.differences):
             return self._quiet_s
@@ -217,7 +285,8 @@ class EpisodeConduct:
         else:
             is_surplus = all(difference.went_too_far for difference in found.shared)
             is_surplus &= all(outcome.is_repeat(difference) for _, difference in found.damages)
-            least_s = _WRONG_S if is_surplus and not self._mirrors.differ else _MISSING_S
+            missing_s = _KEPT_S if self.promises.hides_work else _MISSING_S  # a retry may be waiting in a file
+            least_s = _WRONG_S if is_surplus and not self._mirrors.differ else missing_s
         return max(least_s + self._quiet_s, self._context.plan.scenario.done.quiet_s or 0)
 
     @coded("no-standard")
@@ -225,7 +294,7 @@ class EpisodeConduct:
         rig = self._new_rig()
         episodes = self._episodes(self._copies())
         sinks = self._context.names.pipeline.sinks
-        required = {sink.name for sink in sinks if sink.least and not self._promises.waives(sink.name)}
+        required = {sink.name for sink in sinks if sink.least and not self.promises.waives(sink.name)}
         earlier = {output.name: output.items for output in self.look()}
 
         def has_all_outputs(look: Look) -> bool:
@@ -233,10 +302,10 @@ class EpisodeConduct:
 
         def equals_the_burst(look: Look) -> bool:
             of_episodes = self._reader.read(look, episodes).of_episodes
-            whole, burst = (of_episodes.get(episode, ()) for episode in (STANDARD, STANDARD + self._steps))
+            whole, burst = (of_episodes.get(episode, ()) for episode in (STANDARD, STANDARD + self.steps))
             return Counter(effect.output for effect in whole) >= Counter(effect.output for effect in burst)
 
-        self._say(f"sending the {counted(self._steps, 'sample')} without faults, to learn their effects")
+        self._say(f"sending the {counted(self.steps, 'sample')} without faults, to learn their effects")
         began = time.monotonic()
         rig.send_beginnings(self._renaming, "burst")
         _refuse_failures(rig)
@@ -253,7 +322,7 @@ class EpisodeConduct:
         moments = Moments(
             before=self._before, beginnings=beginnings, whole=whole, between=between, statuses=rig.statuses
         )
-        return standard.of_moments(self._reader, moments, steps=self._steps, episodes=episodes)
+        return standard.of_moments(self._reader, moments, steps=self.steps, episodes=episodes)
 
     def _new_rig(self) -> Rig:
         processes = self._context.workers.processes
@@ -267,16 +336,19 @@ class EpisodeConduct:
         return rig
 
     def _new_outputs(self) -> RunOutputs:
-        return RunOutputs(self._context, self._folder, self._master, self._promises.waivers)
+        return RunOutputs(self._context, self._folder, self._master, self.promises.waivers)
 
     def _new_reader(self) -> EffectReader:
-        return EffectReader(self._renaming, self._before, self._promises, began_s=self._timestamp_ms / 1000)
+        return EffectReader(self._renaming, self._before, self.promises, began_s=self._timestamp_ms / 1000)
 
     def _copies(self) -> list[Copy]:
-        return self._own_copies + evidence.read_copies(sorted(self._folder.glob("ledger/copies-*.parquet")))
+        return self._own_copies + evidence.read_copies(self._parts_of_copies())
+
+    def _parts_of_copies(self) -> list[Path]:
+        return sorted(self._folder.glob("ledger/copies-*.parquet"))
 
     def _episodes(self, sent: Collection[Copy]) -> int:
-        return max([copies.first_of_load(self._steps), *(copy.episode + 1 for copy in sent)])
+        return max([copies.first_of_load(self.steps), *(copy.episode + 1 for copy in sent)])
 
     def _effects(self, look: Look, sent: Collection[Copy]) -> Effects:
         return self._reader.read(self._backdrop.remove(look), self._episodes(sent))
@@ -284,7 +356,12 @@ class EpisodeConduct:
     def _outcome(self, sent: list[Copy], effects: Effects) -> Outcome:
         assert self._standard is not None
         odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
-        return outcome.of_run(self._standard, self._promises, sent, effects, odd_records=odd_records)
+        return outcome.of_run(self._standard, self.promises, sent, effects, odd_records=odd_records)
+
+
+def _count_around(of_load: Sequence[Copy], moment: float) -> tuple[int, int]:
+    later = sum(copy.began > moment for copy in of_load)
+    return len(of_load) - later, later
 
 
 def _refuse_failures(rig: Rig) -> None:

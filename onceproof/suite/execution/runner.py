@@ -46,7 +46,8 @@ class Runner:
     `master`, `mode`, `faults` and `quiet` are the options of `onceproof run`. `source` is the scenarios' file, from
     which the command that repeats a run takes its secrets; `command` returns that command in place of
     `repeat.command`. `shared_clusters` are the clusters of a longer session, which removes them itself. `jobs` is how
-    many runs `each` executes at a time, and `samples_max` how many samples their findings have.
+    many runs `each` executes at a time, and `samples_max` how many samples their findings have. `on_prepared`
+    gets each run before its first step.
     """
 
     folder: Path
@@ -60,6 +61,7 @@ class Runner:
     shared_clusters: Clusters | None = None
     jobs: int = 1
     samples_max: int = SAMPLES_MAX
+    on_prepared: Callable[[Run], None] = lambda _: None
     _fixed: dict[str, str] = field(default_factory=dict, init=False)  # `sharing.fixed_in` of each application
     _warned: set[str] = field(default_factory=set, init=False)
     _failed_starts: dict[str, list[HarnessError]] = field(default_factory=dict, init=False)
@@ -237,10 +239,16 @@ class Runner:
         upstreams = Upstreams(scenario)
         try:
             upstreams.start()
-            analysed = spark_warmup.start_spark(self.master, scenario)
+            start_spark = partial(spark_warmup.start_spark, self.master, scenario)
+            # Faults are mostly waiting, while the cluster's start, the program's and its standard need every core.
+            is_later = scenario.pipeline.expectation.episodes and not scenario.needs_analysis
+            analysed = None if is_later else start_spark()
             up = cluster() if cluster else self.clusters.borrow(scenario.cluster)
-            analysed()
+            if analysed:
+                analysed()
             run = self.new_run(scenario, seed, up, progress, upstreams)
+            if is_later:
+                run.on_load = start_spark
         except BaseException as error:
             upstreams.processes.close()
             if isinstance(error, HarnessError):
@@ -249,6 +257,7 @@ class Runner:
         failures.clear()
         run.samples_max = self.samples_max
         _link_latest(run.folder)
+        self.on_prepared(run)
         return run
 
     def new_run(

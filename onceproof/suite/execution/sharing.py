@@ -1,8 +1,8 @@
 """What a run needs for itself, and so with which others it can run at the same time.
 
 lanes      its faults hit its own workers, links and topics only: it shares a cluster
-cluster    it hits nodes, ages the cluster, needs its database, or is expected not to be valid
-machine    something of it exists only once: a name, a port, a database or a cluster of the user's
+cluster    it hits nodes, ages the cluster, needs its database, has fixed names or episodes, or is not to be valid
+machine    something of it exists only once: a port, or a database or a cluster of the user's
 
 A shared cluster has room for eight instances. A machine has room for one cluster for each two cores and 6 GB. A run
 also needs the machine if it has reference runs, over 500,000 records or a fault of the user's. The first run of an
@@ -44,7 +44,12 @@ def need(scenario: Scenario, seed: int) -> Need:
     plain = scenario.cluster.usual_listeners and not scenario.cluster.aged and scenario.workload.database != POSTGRESQL
     healthy = scenario.bug is None and scenario.expect.expected_verdict == "valid"
     on_lanes = all(capabilities.needed(each) <= OF_LANES for each in faults)
-    return "lanes" if plain and healthy and on_lanes else "cluster"
+    return "lanes" if plain and healthy and on_lanes and not _always_has_cluster(scenario) else "cluster"
+
+
+def _always_has_cluster(scenario: Scenario) -> bool:
+    """Return whether no run of a description shares its cluster, as with fixed names or a control run."""
+    return scenario.pipeline.expectation.episodes or (scenario.app is not None and scenario.app.names_are == "fixed")
 
 
 def _is_ours(fault: FaultSpec) -> bool:
@@ -62,10 +67,8 @@ def why_alone(scenario: Scenario) -> str:
         "it has dependencies or a setup": scenario.dependencies or scenario.setup,
         "its store exists": any(each.traits.shared for each in pipeline.sinks),
         "it has reference runs": pipeline.expectation.reference,
-        "it may need a control run": pipeline.expectation.episodes,
         "its load is large": 2 * scenario.workload.records > jvm.FEW,
         "it uses an existing Schema Registry": app and app.schema_registry,
-        "its topics have fixed names": app and app.names_are == "fixed",
         "it is a Compose project": app and app.compose,
         "it has a fixed port": app and (app.port or any(progress.ready(e.ready)[0] == "tcp" for e in app.programs)),
     }
@@ -82,7 +85,7 @@ def fixed_in(run: Run) -> str:
         "transactional id": tracker.all_transactional_ids,
         "topic": run.context.created.seen_topics,
     }
-    for kind, names in used.items():
+    for kind, names in () if _always_has_cluster(run.plan.scenario) else used.items():
         if fixed := sorted(each for each in names if run.names.prefix not in each):
             return f"the {kind} {fixed[0]:.100} does not contain {{prefix}}"
     return f"it listens on port {min(run.new_ports)}" if run.new_ports else ""

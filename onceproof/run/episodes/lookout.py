@@ -1,0 +1,236 @@
+"""Look at the episodes between the plans of a battery, and leave the other plans out once some are damaged.
+
+The lookout gives no verdict. It only ends the faults early, so that Spark can give one sooner. If Spark finds nothing,
+the plans that were left out go into the next run.
+
+While episodes differ, the next plan is held back and the load stays calm. That time counts towards the wait for late
+effects, and its episodes towards those that take the place of a control run (`harness/episodes/calm.py`).
+
+A total that all episodes share can be compared only while none is under way. So if there is one, the load rests for a
+moment after the first plan and after the third.
+"""
+
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from math import inf
+
+from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.errors import DeadlineError, HarnessError
+from onceproof.harness.base.text import counted
+from onceproof.harness.context import recovery
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.episodes import calm
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.outcome import Damage, Outcome, is_repeat
+from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.model.plans.plan import PlannedFault
+from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.record.events import FaultBegins, FaultOutcome, Finished, Noted, Sent
+from onceproof.harness.record.events.of_faults import EPISODES_DIFFER
+from onceproof.run.episodes.conduct import EpisodeConduct
+
+CALM_S = 2.0  # before the first fault
+_LOOK_EVERY_S = 0.5
+_FREE_LOOKS_S = 1.5
+_SHARE_OF_LOOKS = 0.02  # of the time of the load, beyond the free ones; each look reads all effects so far
+_ENDING_S = 3.0  # that the tail of the load and the wait for a lag of 0 take at least
+_MARGIN_S = 30.0
+_CONTROL_START_S = 15.0
+_RESTS_AFTER = (1, 3)  # plans; the likeliest come first
+_REST_S = 15.0  # for the program to catch up
+_BUSY_AGAIN_S = 0.5
+_PASSING = ("may-come", "not-processed", "unread")
+_BEFORE_FAULT_S = 1.0  # what has ended so long before the first fault was hardly touched by it
+
+
+@dataclass(frozen=True, kw_only=True)
+class Steering:
+    """What a campaign allows a run of episodes to decide while it lasts.
+
+    With `stops_early`, optional faults are left out once episodes are damaged. `unfit` is called before the first
+    fault, and makes the calm episodes until then stand for a run without faults. It returns why faults are to be left
+    out, by their ids.
+    """
+
+    stops_early: bool = False
+    unfit: Callable[[], Mapping[str, str]] | None = None
+
+
+class Lookout:
+    """The lookout of a run whose load has just begun. `say` prints a line."""
+
+    def __init__(
+        self, context: FaultContext, episodes: EpisodeConduct, steering: Steering, say: Callable[[str], None]
+    ) -> None:
+        self._context = context
+        self._episodes = episodes
+        self._steering = steering
+        self._say = say
+        self._began = time.monotonic()
+        self._looked_s = 0.0
+        self._one_at_a_time = threading.Lock()  # the faults of a plan may have their turn together
+        self._has_opened = False
+        self._faults_seen = 0  # those that were over at the last look
+        self._unfit: Mapping[str, str] = {}
+        self._has_stopped = False
+        self._lasting: list[Damage] = []
+
+    def why_left_out(self, planned: PlannedFault[FaultSpec]) -> str:
+        """Wait until a fault whose turn it is may begin. Return why it may not; empty if it may."""
+        if not planned.spec.optional:
+            return ""
+        with self._one_at_a_time:
+            after = planned.spec.after
+            if after is None and not self._has_opened:
+                self._has_opened = True
+                self._open()
+            elif after is not None and self._is_end_of_plan(after) and self._may_look():
+                self._has_stopped = self._stay_damaged() or self._totals_differ()
+            return "episodes differ already" if self._has_stopped else self._unfit.get(planned.id, "")
+
+    def await_calm_episodes(self) -> None:
+        """After the last fault, keep the load going for as long as that saves a control run."""
+        context = self._context
+        since = calm.calm_since(context.plan.scenario, context.history.events())
+        if since is None:
+            return
+        if not self._has_stopped and self._has_time():
+            self._stay_damaged()
+        needing = [difference for _, difference in self._lasting if not is_repeat(difference)]
+        if not needing or not all(map(calm.can_vouch_for, needing)) or self._episodes.promises.independent:
+            return
+        faults_s = since - self._began
+        calm_s = calm.needed(self._lasting, 1) * faults_s
+        if calm_s > (time.monotonic() - since) + (time.monotonic() - self._began) + _CONTROL_START_S:
+            return  # a control run is over sooner
+
+        def remaining() -> str:
+            earlier, calm_ones = self._episodes.count_around(since)
+            needed = calm.needed(self._lasting, earlier)
+            is_enough = calm_ones >= needed or context.history.events().first(Finished, source="generator")
+            return "" if is_enough else f"{calm_ones:,} of {needed:,.0f} are sent"
+
+        with suppress(DeadlineError):  # a control run follows then
+            what = "enough episodes without faults to take the place of a control run"
+            deadline_s = calm_s + _MARGIN_S
+            until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._episodes.check)
+
+    def _open(self) -> None:
+        if self._steering.unfit is None:
+            return
+        self._context.aborted.wait(CALM_S)
+        self._unfit = self._steering.unfit()
+        self._has_stopped = self._stay_damaged()
+        self._looked_s = 0.0  # that look was slow, since Spark is starting
+
+    def _is_end_of_plan(self, fault: int) -> bool:
+        return self._context.plan.faults[fault].spec.recover
+
+    def _may_look(self) -> bool:
+        if self._has_stopped or not self._steering.stops_early or recovery.is_too_late(self._context):
+            return False
+        has_news = len(self._context.history.events().of(FaultOutcome)) > self._faults_seen
+        return has_news and self._has_time()
+
+    def _has_time(self) -> bool:
+        return self._looked_s < _FREE_LOOKS_S + _SHARE_OF_LOOKS * (time.monotonic() - self._began)
+
+    def _stay_damaged(self) -> bool:
+        """Wait while the episodes that differ now do so, and return whether some have for long enough."""
+        began = time.monotonic()
+        events = self._context.history.events()
+        outcomes = events.of(FaultOutcome)
+        inputs = max((event.records for event in events.of(Sent, source="generator")), default=0)
+        self._faults_seen = len(outcomes)
+        suspects = self._look()
+        self._looked_s += time.monotonic() - began
+        if not suspects:
+            return False
+        episodes = {copy.episode for copy, _ in suspects}
+        self._say(f"{counted(len(episodes), 'episode|episodes differs|differ')} from the standard so far")
+        patience_s = self._episodes.patience_s(Outcome(damages=suspects, shared=(), allowed={})) - _ENDING_S
+
+        def is_decided() -> bool:
+            nonlocal suspects
+            still = self._look()
+            suspects = [damage for damage in suspects if damage in still]
+            return not suspects or time.monotonic() - began > patience_s
+
+        what = "late effects of these episodes"
+        until(what, is_decided, deadline_s=patience_s + _MARGIN_S, every_s=_LOOK_EVERY_S)
+        self._lasting = suspects
+        self._episodes.note_lasting(suspects, since=began)
+        if suspects and outcomes:
+            self._context.note(Noted(fault=outcomes[-1].fault, what=EPISODES_DIFFER, data={"inputs": inputs}))
+        return bool(suspects)
+
+    def _totals_differ(self) -> bool:
+        """Let the load rest if it is time for that, and return whether a total stays wrong."""
+        over = {event.fault for event in self._context.history.events().of(FaultOutcome)}
+        plans = sum(planned.spec.recover and planned.id in over for planned in self._context.plan.faults)
+        if plans not in _RESTS_AFTER or not self._episodes.moves_totals:
+            return False
+        processes = self._context.workers.processes
+        name = f"totals-{plans}"
+        try:
+            processes.rest_load(name)
+            until("a lag of 0", lambda: not self._episodes.is_behind(), deadline_s=_REST_S, every_s=0.1)
+            return self._stay_wrong()
+        except HarnessError:
+            return False
+        finally:
+            processes.resume_load(name)
+            self._context.aborted.wait(_BUSY_AGAIN_S)
+
+    def _stay_wrong(self) -> bool:
+        """Wait while totals at rest are wrong, and return whether they have been so for long enough."""
+        began = time.monotonic()
+        wrong: list[SharedDifference] = []
+
+        def is_decided() -> bool:
+            nonlocal wrong
+            _, found = self._episodes.outcome_so_far(is_resting=True)
+            wrong = [total for total in found.shared if not total.doubt]
+            patience_s = self._episodes.patience_s(Outcome(damages=(), shared=wrong, allowed={})) - _ENDING_S
+            return not wrong or time.monotonic() - began > patience_s
+
+        until("late effects on the totals", is_decided, deadline_s=_REST_S + _MARGIN_S, every_s=_LOOK_EVERY_S)
+        if wrong:
+            self._say(f"{counted(len(wrong), 'total|totals differs|differ')} from the standard so far")
+        return bool(wrong)
+
+    def _look(self) -> list[Damage]:
+        """Return the damages that are not just effects on their way; none if the outputs cannot be read now."""
+        if self._context.aborted.is_set():
+            return []
+        try:
+            sent, found = self._episodes.outcome_so_far()
+        except Exception:  # as in `until`: files may be rewritten under the look, and the end of the run reads again
+            return []
+        first_fault = self._context.history.events().first(FaultBegins)
+        calm_until = first_fault.at - _BEFORE_FAULT_S if first_fault else inf
+        suspects = overtaken(sent, found, self._episodes.steps, calm_until=calm_until)
+        if self._episodes.promises.hides_work:  # what is missing may come much later, and the other plans give it time
+            return [damage for damage in suspects if is_repeat(damage[1])]
+        return suspects
+
+
+def overtaken(sent: list[Copy], found: Outcome, steps: int, *, calm_until: float) -> list[Damage]:
+    """Return the duplicates, and the damages of episodes after which a whole one on their partition is right.
+
+    Open differences count only in episodes that have ended by `calm_until`, since they make every plan undecided.
+    """
+    damaged = {copy.episode for copy, _ in found.damages}
+    latest_right: dict[int, float] = {}
+    for copy in sent:
+        if copy.length == steps and not copy.ending and copy.episode not in damaged:
+            latest_right[copy.partition] = max(copy.began, latest_right.get(copy.partition, 0.0))
+    return [
+        (copy, difference)
+        for copy, difference in found.damages
+        if (not difference.doubt or (copy.ended < calm_until and difference.doubt not in _PASSING))
+        and (difference.cls == "duplicate" or latest_right.get(copy.partition, 0.0) > copy.ended)
+    ]

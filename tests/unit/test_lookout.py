@@ -1,0 +1,41 @@
+"""Which differences make a run hold its next plan back."""
+
+from dataclasses import replace
+
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.outcome import Outcome
+from onceproof.run.episodes.lookout import overtaken
+
+LOST = Difference(output="placed", cls="lost", happened="dropped")
+STEPS = 2
+
+
+def episode(number, **fields):
+    return Copy(**{"episode": number, "length": STEPS, "mode": "burst", "began": number, "ended": number} | fields)
+
+
+def is_suspect(difference, *later, calm_until=0):
+    damaged = episode(200)
+    found = Outcome(damages=[(damaged, difference)], shared=(), allowed={})
+    return bool(overtaken([episode(199), damaged, *later], found, STEPS, calm_until=calm_until))
+
+
+def test_a_missing_effect_may_be_on_its_way_until_a_later_episode_is_complete():
+    assert not is_suspect(LOST)
+    assert is_suspect(LOST, episode(201))
+
+
+def test_an_episode_that_shows_nothing_about_its_partition_overtakes_none():
+    assert not is_suspect(LOST, episode(201, partition=1), episode(202, length=1), episode(203, ending="unknown"))
+
+
+def test_a_duplicate_needs_no_later_episode():
+    assert is_suspect(Difference(output="placed", cls="duplicate", happened="repeated"))
+
+
+def test_an_open_difference_counts_only_before_the_first_fault():
+    in_question = replace(LOST, doubt="question")
+    assert not is_suspect(in_question, episode(201))
+    assert is_suspect(in_question, episode(201), calm_until=300)
+    assert not is_suspect(replace(LOST, doubt="may-come"), episode(201), calm_until=300)
