@@ -17,11 +17,13 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents, episode_text
 from onceproof.harness.record.results import BY_PROTOCOL, Finding, Limit, Lint, Proof, Reason, Results
 
-SCHEMA_VERSION = 2  # version 1 has no `limits`
+SCHEMA_VERSION = 2  # version 1 has no `limits`, `does` or `is_quick`
 FILE = "campaign.json"
 Status = Literal["passed", "failed", "undecided", "not-reached", "skipped", "open"]
 Result = Literal["passed", "failed", "undecided", "incomplete"]
-SkippedBy = Literal["", "the description", "the cluster", "the run without faults", "--quick", "--only or --skip"]
+SkippedBy = Literal[
+    "", "the description", "the cluster", "the run without faults", "--quick", "--only or --skip", "--last-failed"
+]
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
 _TOLD_MAX = 2  # kinds of finding in a headline
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
@@ -88,8 +90,9 @@ class Outcome(documents.Model):
     - `shared`: if the case was decided in a run with other cases, the command that repeats that run.
     - `seconds`: the case's share of the duration of its run.
     - `recovery_s`: the time from the case's first fault until every worker had committed again.
+    - `inputs`: how many inputs its shared run had sent when episodes were seen to differ, or 0 if that is not known.
     - `not_aimed`: why a kill may have missed the moment between a write and its checkpoint.
-    - `without_session`: whether a paused instance was removed from its group before its session ended.
+    - `without_session`: whether a killed or paused instance was removed from its group before its session ended.
     - `lints`: the lints of the case's run, or null if its requests were not judged.
     - `attempts`: how many shared runs did not decide the case.
     - `suspected`: how many shared runs had a finding while the case was active.
@@ -111,6 +114,7 @@ class Outcome(documents.Model):
     shared: str = ""
     seconds: float = 0.0
     recovery_s: float | None = None
+    inputs: int = 0
     not_aimed: str = ""
     without_session: bool = False
     lints: list[Lint] | None = None
@@ -178,6 +182,8 @@ class CampaignRecord(documents.Model):
     - `unexplained`: the runs that were not valid, but that no single case explains.
     - `examining`: the runs with findings that still have to be explained, or repeated with no other run active.
     - `cases_of`: for each shared run, the cases that were started in it.
+    - `does`: in a battery, what each plan does, in one sentence.
+    - `is_quick`: whether it is a battery with `--quick`.
     - `lints`: the lints of all runs, each listed once.
     - `limits`: the waivers and the blind spots of all runs, each listed once.
     - `notes`: what the runs could not prove. Each note names the last run that reported it.
@@ -201,6 +207,8 @@ class CampaignRecord(documents.Model):
     unexplained: list[Outcome] = Field(default=[])
     examining: list[Outcome] = Field(default=[])
     cases_of: dict[str, list[str]] = Field(default={})
+    does: dict[str, str] = Field(default={})
+    is_quick: bool = False
     lints: list[Lint] = Field(default=[])
     limits: list[Limit] = Field(default=[])
     notes: dict[str, str] = Field(default={})

@@ -12,6 +12,7 @@ from onceproof.report import pages
 from onceproof.report.table import Link, Row, Table
 
 PAGE, JUNIT = "campaign.html", "junit.xml"
+EARLIER = "campaign-*.html"  # the pages of earlier batteries, by their times
 # The further page that a kind of campaign has.
 _OWN = {
     "exploration": Link("map", "index.html"),
@@ -30,7 +31,11 @@ def write(record: CampaignRecord, folder: Path) -> None:
 
     def row(each: Outcome) -> Row:
         case, result, *rest = cells(each)
-        return Row((case, Link(result, report(each.run, each.fault)), *rest), "missed" * each.is_wrong)
+        did = [record.does.get(each.case, "")] if record.does else []
+        return Row((case, *did, Link(result, report(each.run, each.fault)), *rest), "missed" * each.is_wrong)
+
+    unit, *further = heads(record)
+    page_heads = (unit, "what it did", *further) if record.does else heads(record)
 
     outcomes, template = record.outcomes.values(), pages.environment().get_template("campaign.html.j2")
     made = template.render(
@@ -38,7 +43,8 @@ def write(record: CampaignRecord, folder: Path) -> None:
         style=pages.text("style.css"),
         own=_OWN.get(record.kind),
         report=report,
-        tried=Table(heads(record), (row(each) for each in outcomes if each.is_decided)),
+        earlier=sorted((path.name for path in folder.glob(EARLIER)), reverse=True),
+        tried=Table(page_heads, (row(each) for each in outcomes if each.is_decided)),
         others=[each for each in outcomes if not each.is_decided],
     )
     files.write(folder / PAGE, made)

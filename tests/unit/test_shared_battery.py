@@ -168,7 +168,8 @@ def test_only_a_quick_battery_does_not_wait_for_long_timeouts(paper, quick):
     done = paper.battery(quick=quick)
     assert ("zombie@offsets-sent" in done.left) == quick
     assert paper.faults["zombie@produced"][0].get("skip_session", False) == quick
-    assert ("In zombie@produced, the instance was removed from its group" in done.page()) == quick
+    assert ("zombie@produced, the instance was removed from its group" in done.page()) == quick
+    assert "kill-worker@produced" in done.without_session
 
 
 @pytest.mark.parametrize(("jobs", "finding", "alone"), [(3, LOST, False), (1, UNCAUSED, False), (3, UNCAUSED, True)])

@@ -2,19 +2,23 @@
 
     onceproof battery orders.toml --quick    the plans that hit instances, outputs and inputs, in minutes
     onceproof battery orders.toml            about thirty plans in a few runs, and a page
+    onceproof battery orders.toml --last-failed    the plans that the last battery did not pass
     onceproof battery orders.toml --print    the scenario of each plan, and nothing else
 
 Exit status: 0 if every plan was valid and no request broke a rule, 1 otherwise, 2 for bad input.
 """
 
 import argparse
+import shlex
+import sys
 from pathlib import Path
 from typing import Any
 
-from onceproof.cli import campaigns, commands, scenarios, values
+from onceproof.cli import campaigns, commands, scenarios, terminal, values
 from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
 
+_RUNS = Path("runs/battery")
 _HELP = CommandHelp(
     does="Run an application under each fault that an expert would try, and say which faults made it lose or repeat "
     "records. A plan is a named set of faults with their timing. The exit status is 0 only if every plan that "
@@ -26,9 +30,9 @@ _HELP = CommandHelp(
         ),
     },
     headings={
-        "what to try": "scenario --quick --only --first --seed --resume --print",
+        "what to try": "scenario --quick --only --last-failed --first --seed --resume --print",
         "the cluster": "--kafka --runtime --jobs --keep --allow-writes --allow-commands --spark-master",
-        "output": "--runs --summary --junit --json --badge --quiet",
+        "output": "--runs --summary --junit --json --badge --quiet --verbose",
     },
 )
 
@@ -57,6 +61,11 @@ def add(subcommands: Any) -> None:
         help="run only this plan (a named set of faults), in a run that it shares with no other plan; may be repeated",
     )
     battery.add_argument(
+        "--last-failed",
+        action="store_true",
+        help="run only the plans that the last battery in the --runs folder did not pass, or all if there are none",
+    )
+    battery.add_argument(
         "--first",
         action="store_true",
         help="start no further run after the application has failed under one plan (a named set of faults)",
@@ -68,12 +77,13 @@ def add(subcommands: Any) -> None:
     )
     battery.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
     battery.add_argument("--seed", type=values.seed, metavar="N", help="seed of the first run (default: 1)")
-    battery.add_argument(
-        "--runs", type=Path, default=Path("runs/battery"), help="where to put the runs' folders (default: runs/battery)"
-    )
+    battery.add_argument("--runs", type=Path, default=_RUNS, help=f"where to put the runs' folders (default: {_RUNS})")
     battery.add_argument("--resume", action="store_true", help="continue the interrupted battery in the --runs folder")
     campaigns.add_options(battery, "the outcomes")
-    battery.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
+    battery.add_argument("--keep", action="store_true", help=values.KEEP)
+    battery.add_argument(
+        "--verbose", action="store_true", help="at a terminal, print each phase and fault, as it is done into a pipe"
+    )
     battery.add_argument(
         "--quiet",
         action="store_true",
@@ -84,6 +94,7 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
+    from onceproof.cli.applications import battery_board
     from onceproof.suite.campaigns.battery import plans
     from onceproof.suite.campaigns.battery.strategy import BatteryStrategy
     from onceproof.suite.campaigns.description import Description
@@ -93,6 +104,8 @@ def command(options: argparse.Namespace) -> int:
         raise BadInput(
             f"--quick: cannot be combined with {other}, which gives each plan a run of its own; allowed: one of the two"
         )
+    if options.last_failed and (other := next(filter(vars(options).get, ("only", "print", "resume")), "")):
+        raise BadInput(f"--last-failed: cannot be combined with --{other}; allowed: one of the two")
     file = scenarios.find_one(options.scenario)
     if options.print:
         description = Description(file)
@@ -102,12 +115,33 @@ def command(options: argparse.Namespace) -> int:
         commands.say("\n".join(map(description.text, wanted)).rstrip())
         return commands.AS_EXPECTED
     runner = scenarios.runner(options, options.runs, source=file)
-    chosen = {name: getattr(options, name) for name in ("seed", "kafka", "only", "quick", "first", "resume")}
+    names = ("seed", "kafka", "only", "quick", "first", "resume", "last_failed")
+    chosen = {name: getattr(options, name) for name in names}
     strategy = BatteryStrategy(runner, file, say=campaigns.say(options), **chosen)
+    console = terminal.console()
+    has_board = console.is_interactive and sys.stdout.isatty() and not (options.verbose or runner.quiet)
+    if has_board:
+        runner.progress = board = battery_board.Board(strategy.journal.folder, console, strategy.course)
+        strategy.journal.say = board.tell
     with campaigns.told_if_interrupted(options, strategy.journal):
         done = strategy.execute()
-    details = [done.page(brief=True).partition("\n")[2], *[done.left_line] * options.quick]
+    record = strategy.journal.record
+    after_fix = [f"after a fix: {shlex.join(_command_after_fix(options))}"] if record.wrong else []
+    if has_board:
+        commands.say("\n".join([*battery_board.conclusion(record), *after_fix]))
+        details = []
+    else:
+        details = [done.page(brief=True).partition("\n")[2], *[done.left_line] * options.quick, *after_fix]
     status = commands.AS_EXPECTED if done.held else commands.NOT_AS_EXPECTED
-    return campaigns.conclude(
-        options, strategy.journal, strategy.journal.record.model_dump(mode="json"), details, status
-    )
+    return campaigns.conclude(options, strategy.journal, record.model_dump(mode="json"), details, status)
+
+
+def _command_after_fix(options: argparse.Namespace) -> list[str]:
+    """Return the command that repeats the plans which have failed, with the options that say where and on what."""
+    words = ["onceproof", "battery", str(options.scenario), "--last-failed", "--keep"]
+    if options.runs != _RUNS:
+        words += ["--runs", str(options.runs)]
+    for name in ("kafka", "runtime", "seed"):
+        if (value := getattr(options, name, None)) is not None:
+            words += [f"--{name}", str(value)]
+    return words + [f"--allow-{name}" for name in ("writes", "commands") if getattr(options, f"allow_{name}", False)]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.model.plans import capabilities, topic_changes, traits
-from onceproof.harness.model.plans.cases import Case, Observed, supplied
+from onceproof.harness.model.plans.cases import Case, Keys, Observed, supplied
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.suite.campaigns.description import Description
 
@@ -24,15 +24,18 @@ def every(loaded: Scenario, observed: Observed | None = None) -> list[Case]:
 
 
 def _own(loaded: Scenario) -> Iterator[Case]:
-    yield Case(id=NO_FAULTS, order=0, alone=True)
+    yield Case(id=NO_FAULTS, order=0, alone=True, does="The load was sent, and nothing was disturbed.")
     topics = topic_changes.loaded_topics(loaded.pipeline)
     for name in topics:
-        tables = {"inputs": {name: {"aborted": _BAIT}}} if loaded.inputs else {"load": {"aborted": _BAIT}}
-        yield Case(id=ABORTED, subject=name, order=82, tables=tables, alone=True, quick=None, suits=bool(loaded.app))
+        tables: Keys = {"inputs": {name: {"aborted": _BAIT}}} if loaded.inputs else {"load": {"aborted": _BAIT}}
+        does = "An input also had records of aborted transactions."
+        aborted = Case(id=ABORTED, subject=name, order=82, tables=tables, alone=True, quick=None, does=does)
+        yield replace(aborted, suits=bool(loaded.app))
     if not topics:
         yield Case(id=ABORTED, order=82, suits=False, skipped="no input suits it")
     for name in ("drawn-1", "drawn-2"):
-        yield Case(id=name, order=210, tables={"random": {"periods": 1, "period_s": 20, "idle": False}}, waits_s=10)
+        tables = {"random": {"periods": 1, "period_s": 20, "idle": False}}
+        yield Case(id=name, order=210, tables=tables, waits_s=10, does="Some faults were drawn from the seed.")
 
 
 def named(loaded: Scenario, names: list[str]) -> list[Case]:

@@ -1,7 +1,8 @@
 """A battery: one pipeline or application under each of the faults that an expert would try.
 
 The first run has no faults, and shows which plans fit. If it is valid, the plans follow each other in shared runs
-(`shared_runs/by_verdict.py`). Those that change a whole run come last, each in a run of its own.
+(`shared_runs/by_verdict.py`). Those that change a whole run come last, each in a run of its own. In a quick battery of
+episodes, the first shared run also stands for the one without faults (`opening.py`).
 
 Each plan is an ordinary scenario: the file with the faults of the plan below it. It is written next to the page, and
 `onceproof run` repeats it.
@@ -10,14 +11,20 @@ Each plan is an ordinary scenario: the file with the faults of the plan below it
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
+from math import inf
 from pathlib import Path
 
 from onceproof.harness.base import files
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.lane_share import WORKER_LANES
 from onceproof.harness.model.plans.cases import Observed
-from onceproof.harness.record.campaign import SkippedBy
+from onceproof.harness.record.campaign import CampaignRecord, Habits, SkippedBy
+from onceproof.harness.record.events import MembersRemoved
+from onceproof.run.episodes.lookout import CALM_S, Steering
+from onceproof.run.run import Run
 from onceproof.suite.campaigns import habits, journal
-from onceproof.suite.campaigns.battery import page, plans, shared
+from onceproof.suite.campaigns.battery import earlier, opening, page, plans, shared
+from onceproof.suite.campaigns.battery.course import Course, plans_by_fault
 from onceproof.suite.campaigns.battery.page import Battery
 from onceproof.suite.campaigns.battery.plans import ABORTED, NO_FAULTS
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Job, Journal, Outcome, Runner, Runs, Say
@@ -29,6 +36,7 @@ from onceproof.suite.execution import preflight, sharing
 from onceproof.suite.execution.lookup import on_release
 
 _QUICK_RUNS_MAX = 2
+_REPEAT_AT_S = 1.0
 
 
 class BatteryStrategy:
@@ -49,10 +57,26 @@ class BatteryStrategy:
         quick: bool = False,
         first: bool = False,
         resume: bool = False,
+        last_failed: bool = False,
     ) -> None:
-        self._description, self._only, self._quick = Description(file), bool(only), quick
+        self._description = Description(file)
         self._loaded = loaded = on_release(self._description.loaded, kafka)
-        folder, digest = preflight.writable(runner.folder), journal.digest(loaded, list(only), quick)
+        folder = preflight.writable(runner.folder)
+        last = earlier.last(folder, loaded.name) if last_failed or resume else None
+        repeated = earlier.repeated_plans if resume else earlier.failed_plans
+        self._failed = repeated(last) if last else []
+        if last_failed and not self._failed:
+            say(f"--last-failed: no plan of {loaded.name} has failed in {folder}, so all plans are tried")
+        if last and (last_failed or self._failed):
+            quick |= last.is_quick
+        if last and self._failed:
+            has_shared = last.habits is not None and NO_FAULTS not in self._failed
+            only = () if has_shared else self._failed
+        self._only = bool(only)
+        self._quick = quick
+        self._is_new = not resume
+        self._has_opened = False
+        digest = journal.digest(loaded, list(only) or self._failed, quick)
         self.journal = Journal.open(
             folder,
             resume=resume,
@@ -64,7 +88,9 @@ class BatteryStrategy:
             digest=digest,
         )
         self.journal.view = lambda: files.write(folder / page.PAGE, self.battery.page())
+        self.journal.record.is_quick = quick
         self._plans: dict[str, Case] = {}
+        self.course = Course(self.journal.record, self._plans, goes_on=not self.journal.first)
         self._jobs: dict[str, Job] = {}
         if not only:
             runner.check({str(file): loaded}, dry_run=True)
@@ -78,12 +104,22 @@ class BatteryStrategy:
             overlap="none" if self.journal.first else "start",
             keep=True,
         )
-        self._cells = CellRunner(file=file, loaded=loaded, runner=runner, workload=shared.load(loaded))
+        failures = [last.outcomes[plan] for plan in self._failed if plan in last.outcomes] if last else []
+        self._cells = CellRunner(
+            file=file,
+            loaded=loaded,
+            runner=runner,
+            workload=shared.load_to_repeat(loaded, failures) if failures else shared.load(loaded),
+            first_at_s=self._first_at_s,
+        )
         self._search = Search(self.journal, self._cells, ByVerdict(self._campaign, self._worded))
-        self._campaign.share = self._search.decide
+        self._campaign.share = self._share
+        runner.on_prepared = self._steer
+        if last and self._failed and not (only or resume):
+            self._adapt_as(last)
         if self.journal.record.side_by_side:
             runner.allow_sharing(loaded)
-        if self.journal.record.habits:
+        if self.journal.record.habits and resume:
             self._adapt()
 
     @property
@@ -93,6 +129,8 @@ class BatteryStrategy:
 
     def execute(self) -> Battery:
         """Try the plans. Raises HarnessError when a cluster does not come up."""
+        if self._is_new:
+            earlier.keep_page(self.journal.folder)
         with self._campaign.runner:
             self._campaign.run(self)
         return self.battery
@@ -102,22 +140,102 @@ class BatteryStrategy:
         waiting = [each for each in self._plans.values() if each.id not in outcomes]
         if self._only:
             return waiting
+        if self._may_open and (chosen := opening.plans_of(waiting)):
+            self._announce([chosen])
+            return [chosen]
         if NO_FAULTS not in outcomes:  # in a whole battery, the run with aborted inputs decides both if it is valid
             return [next((each for each in waiting if each.id == ABORTED and not self._quick), waiting[0])]
         sharing_runs = [each for each in waiting if not each.alone]
-        if outcomes[NO_FAULTS].status != "passed" or not sharing_runs:  # then every plan would have that finding
+        if outcomes[NO_FAULTS].is_wrong or not sharing_runs:  # then every plan would have that finding
             return waiting
         if self.journal.record.wrong:  # another crash would cost the run of the others
             sharing_runs = [each for each in sharing_runs if each.turn != "last"] or sharing_runs
         groups = self._search.next_runs(sharing_runs, partial(shared.groups, jobs=self._runs_at_a_time()))
-        for each in (each for each in groups if len(each) + len(groups) > 2):
-            self.journal.say(f"in one run: {', '.join(plan.id for plan in each)}")
+        self._announce(groups)
         return groups
+
+    def _announce(self, groups: Sequence[Sequence[Case]]) -> None:
+        for group in (group for group in groups if len(group) + len(groups) > 2):
+            self.journal.say(f"in one run: {', '.join(plan.id for plan in group)}")
+
+    @property
+    def _first_at_s(self) -> float:
+        """When the first fault of a shared run comes at the latest. Episodes' standard has got the program going."""
+        if not self._loaded.pipeline.expectation.episodes:
+            return inf
+        return _REPEAT_AT_S if self._failed else CALM_S
+
+    @property
+    def _may_open(self) -> bool:
+        is_first = not self._has_opened and self.journal.is_open(NO_FAULTS) and self.journal.record.habits is None
+        return is_first and self._quick and self._loaded.pipeline.expectation.episodes
+
+    def _share(self, groups: Sequence[Sequence[Case]]) -> None:
+        """Decide plans in shared runs. One that has failed in such a run is repeated in one, even if it is alone."""
+        if self._may_open:
+            self._has_opened = True
+            first_run = opening.Opening(campaign=self._campaign, search=self._search, no_faults=self._plans[NO_FAULTS])
+            first_run.decide(groups[0])
+            self.journal.record.side_by_side = self._campaign.runner.may_share(self._loaded)
+        elif self._failed and not self.journal.record.runs:
+            self._repeat(groups[0])
+        else:
+            self._search.decide(groups)
+
+    def _repeat(self, failed: Sequence[Case]) -> None:
+        """A run that ends before its first fault, as after an edit that does not compile, leaves all undecided."""
+        [trial] = self._search.execute([failed], lambda _: None)
+        if trial.met or trial.results.verdict == "valid":
+            self._search.show(trial)
+            self._search.conclude(failed, trial)
+            return
+        for case in failed:
+            self.journal.add(Outcome.of(case.id, trial.results, run=trial.folder.name))
+
+    def _steer(self, run: Run) -> None:
+        """Follow a run, and let it end its faults early until the battery has its first finding."""
+        record = self.journal.record
+        name = run.plan.scenario.name
+        cases = self._cells.cells_of.get(name)
+        alone = [self._plans[plan] for plan, (scenario, _) in self._jobs.items() if scenario.name == name]
+        self.course.follow(run, cases or alone, is_shared=cases is not None)
+        is_opening = cases is not None and record.habits is None
+        run.steering = Steering(
+            stops_early=self.journal.first or not record.wrong,
+            unfit=partial(self._unfit, run, cases or ()) if is_opening else None,
+        )
+
+    def _unfit(self, run: Run, cases: Sequence[Case]) -> dict[str, str]:
+        """Learn the habits from the calm beginning of a run, and return why some of its faults are left out."""
+        self._take_habits(run, habits.of_calm_load(run))
+        reasons = {}
+        for fault, case in plans_by_fault(run, cases).items():
+            if not self.journal.is_open(case.id):
+                reasons[fault] = "; ".join(self.journal.of(case.id).says)
+            elif self._plans[case.id].faults != case.faults:
+                reasons[fault] = "a later run has it with keys that fit the application"
+        return reasons
+
+    def _adapt_as(self, last: CampaignRecord) -> None:
+        """Give the failed plans the form that they had in the last battery."""
+        record = self.journal.record
+        record.habits = last.habits
+        record.side_by_side = last.side_by_side
+        self.journal.know(Outcome(case=plan) for plan in self._failed if plan not in record.outcomes)
+        self._adapt()
+        if gone := [plan for plan in self._failed if plan not in self._plans or not self.journal.is_open(plan)]:
+            raise BadInput(
+                f"--last-failed: {gone[0]} has failed, and no longer fits the description; allowed: a battery without "
+                "--last-failed"
+            )
 
     def _take(self, cases: Sequence[Case]) -> dict[str, Path]:
         """Take further plans, and return the files of those that can be run."""
         loaded, paths = self._loaded, {}
         for case in cases:
+            if self._failed and case.id not in self._failed:
+                self._skips(case, "--last-failed", "it is not among the plans that failed in the last battery")
+                continue
             if not self._only and (
                 self._skips(case, "the description", plans.exclusion(case, loaded))
                 or self._skips(case, "the cluster", plans.obstacle(case, loaded))
@@ -127,6 +245,7 @@ class BatteryStrategy:
             if self._only or not self._skips(case, "the description", preflight.further_inputs(scenario)):
                 self._jobs[case.id], self._plans[case.id] = (scenario, self.journal.record.seed + len(self._jobs)), case
                 self.journal.know([Outcome(case=case.id)])
+                self.journal.record.does[case.id] = case.does
                 paths[case.id] = self._description.write(case, self.journal.folder)
         return paths
 
@@ -139,17 +258,22 @@ class BatteryStrategy:
         record = self.journal.record
         both = outcome.case == ABORTED and outcome.status == "passed" and record.habits is None
         if not self._only and (outcome.case == NO_FAULTS or both):
-            record.habits, record.side_by_side = habits.of_run(finished), self._campaign.runner.may_share(self._loaded)
-            if finished.run.workers.tracker:  # only the requests may have shown that there is a share group
-                observed = Observed(pipeline=finished.run.names.pipeline, queried=record.habits.queried)
-                learnt = plans.every(self._loaded, observed)
-                self.journal.know(Outcome(case=e.id) for e in learnt if e.suits and e.id not in record.outcomes)
-            self._adapt()
+            record.side_by_side = self._campaign.runner.may_share(self._loaded)
+            self._take_habits(finished.run, habits.of_run(finished))
             if both and self.journal.is_open(NO_FAULTS):
                 command = self._campaign.runner.repeat_command(*self._jobs[NO_FAULTS])
                 changed = {"case": NO_FAULTS, "command": command, "shared": outcome.command}
                 self.journal.add(outcome.model_copy(update=changed), quietly=True)
+        outcome.without_session = finished.run.history.events().first(MembersRemoved) is not None
         return self._worded(outcome)
+
+    def _take_habits(self, run: Run, shown: Habits) -> None:
+        record = self.journal.record
+        record.habits = shown
+        if run.workers.tracker:  # only the requests may have shown that there is a share group
+            learnt = plans.every(self._loaded, Observed(pipeline=run.names.pipeline, queried=shown.queried))
+            self.journal.know(Outcome(case=case.id) for case in learnt if case.suits and case.id not in record.outcomes)
+        self._adapt()
 
     def _adapt(self) -> None:
         """Give the plans the form in which they share runs, and skip those that do not fit what was observed."""
@@ -170,11 +294,15 @@ class BatteryStrategy:
         if outcome.is_wrong and (word := plans.brings(case)):
             how = f'set `never = ["{word}"]` in its table, or in [load], to skip this plan.'
             outcome.says.append(f"If this cannot happen to the input, {how}")
-        outcome.without_session = bool(outcome.shared) and any(keys.get("skip_session") for keys in case.faults)
+        habits_shown = self.journal.record.habits
+        if outcome.shared and habits_shown and habits_shown.in_group:
+            outcome.without_session = any(keys.get("skip_session") for keys in case.faults)
         return outcome
 
     def _runs_at_a_time(self) -> int:
-        if self._search.disturbed or sharing.need(self._loaded, 0) != "lanes":
+        need = sharing.need(self._loaded, 0)
+        if self._search.disturbed or need == "machine":
             return 1
-        jobs = min(self._cells.jobs, len(WORKER_LANES) // self._loaded.workload.workers)
+        on_lanes = len(WORKER_LANES) // self._loaded.workload.workers
+        jobs = min(self._cells.jobs, on_lanes if need == "lanes" else sharing.clusters_max(self._cells.jobs))
         return min(jobs, _QUICK_RUNS_MAX) if self._quick else jobs

@@ -70,6 +70,7 @@ class ByVerdict:
             command=self.campaign.runner.repeat_command(*self.campaign.job(met.cell)),
             shared=results.command,
             seconds=round(trial.seconds / len(trial.met), 1),
+            inputs=trial.inputs_until_damage,
             recovery_s=met.outcome.recovery_s if met.outcome else None,
         )
         self.campaign.journal.add(self.worded(outcome))

@@ -5,13 +5,14 @@ blamed, if the rules take this run as proof, or else is run alone. If it is vali
 other cases of a streak, and its neighbours, stay open for a later run, as do those whose inputs were processed again,
 which would hide a loss. The remaining ones are cleared only if every later streak of their run was explained.
 
-Where anomalies cannot be placed in time, the time of their cause names the case. Without one, the run is halved.
+Where anomalies cannot be placed in time, the time of their cause names the case. Without one, the run is halved,
+unless only one case has begun.
 
 If something stays unexplained in a run that had neighbours, their load may have caused it: its cases stay open, and the
 search is `disturbed`.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Protocol
 
 from onceproof.harness.base.text import counted
@@ -53,18 +54,27 @@ class Search:
 
     def decide(self, groups: Sequence[Sequence[Case]]) -> None:
         """Execute a run for each group, side by side, and decide what they allow."""
-        journal, record = self._journal, self._journal.record
+        journal = self._journal
         groups = groups[:1] if self.disturbed else groups
         if len(groups) == 1 and len(groups[0]) == 1:
             known = journal.of(groups[0][0].id)
             self._rules.try_alone(groups[0][0], suspected=bool(known.attempts or known.suspected))
             return
-        seeds = {journal.next_seed(): each for each in groups}
-        journal.save()
-        for chosen, trial in zip(groups, self._cells.run_each(seeds, self._show), strict=True):
-            self._examine(chosen, trial)
-            record.examining = [each for each in record.examining if each.run != trial.folder.name]
-            journal.save()
+        for chosen, trial in zip(groups, self.execute(groups, self.show), strict=True):
+            self.conclude(chosen, trial)
+
+    def execute(self, groups: Sequence[Sequence[Case]], ended: Callable[[Trial], None]) -> Iterator[Trial]:
+        """Execute a shared run for each group, even for a single case. `ended` gets each when it has its verdict."""
+        seeds = {self._journal.next_seed(): group for group in groups}
+        self._journal.save()
+        return self._cells.run_each(seeds, ended)
+
+    def conclude(self, chosen: Sequence[Case], trial: Trial) -> None:
+        """Decide what the shared run of some cases allows, with further runs if that takes any."""
+        record = self._journal.record
+        self._examine(chosen, trial)
+        record.examining = [outcome for outcome in record.examining if outcome.run != trial.folder.name]
+        self._journal.save()
 
     def next_runs(self, waiting: Sequence[Case], grouped: Callable[[list[Case]], list[list[Case]]]) -> list[list[Case]]:
         """Return the cases of the next runs, among which `grouped` divides those that can follow another.
@@ -84,7 +94,7 @@ class Search:
                 group.insert(0, first)
         return groups
 
-    def _show(self, trial: Trial) -> None:
+    def show(self, trial: Trial) -> None:
         """Save and say what a shared run has found, before the case behind it is looked for."""
         journal, results = self._journal, trial.results
         journal.record.cases_of[trial.folder.name] = [each.cell.id for each in trial.met]
@@ -116,6 +126,10 @@ class Search:
         self._rules.accept(trial)
         if (streaks is None or trial.has_several_inputs) and self._blame_by_causes(trial):
             return
+        if streaks is None and len(trial.met) == 1 and trial.results.findings:
+            self._rules.blame(0, trial, trial.results.findings)
+            if self._is_wrong(trial.met[0].cell):
+                return
         if streaks is None:
             self._halve(chosen, trial)
             return

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +22,15 @@ from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record import requests
 from onceproof.harness.record.campaign import Outcome as CaseOutcome
-from onceproof.harness.record.events import Began, FaultBegins, FaultHealed, FaultOutcome, Outcome
+from onceproof.harness.record.events import (
+    Began,
+    FaultBegins,
+    FaultHealed,
+    FaultOutcome,
+    Noted,
+    Outcome,
+)
+from onceproof.harness.record.events.of_faults import EPISODES_DIFFER
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.requests import Request
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Reason, Results
@@ -85,6 +94,12 @@ class Trial:
         what = "a run with several cases" if self.met else "the run without faults"
         return CaseOutcome.of(what, self.results, run=self.folder.name, says=self.lines)
 
+    @property
+    def inputs_until_damage(self) -> int:
+        """How many inputs were sent when episodes were seen to differ; 0 if they were not while the load lasted."""
+        noted = self.events.first(Noted, what=EPISODES_DIFFER)
+        return int(noted.data["inputs"] or 0) if noted else 0
+
     def streaks(self) -> list[range] | None:
         """Return the ranges of `met` during which something went wrong; None if that cannot be told."""
         anomalies = suspects.times(self.results, self._clock, self.events)
@@ -120,12 +135,17 @@ class Trial:
 
 @dataclass(frozen=True, kw_only=True)
 class CellRunner:
-    """Runs the application of `file`, which is `loaded`, under cells. `workload` changes keys of that table."""
+    """Runs the application of `file`, which is `loaded`, under cells. `workload` changes keys of that table.
+
+    `first_at_s` is the latest time for the first fault of a run. `cells_of` has the cells of each run, by its name.
+    """
 
     file: Path
     loaded: Scenario
     runner: runners.Runner  # not imported by name: an earlier release had another `Runner` in this module
     workload: Mapping[str, int] = field(default_factory=dict)
+    first_at_s: float = inf
+    cells_of: dict[str, Sequence[Case]] = field(default_factory=dict, init=False)
 
     @property
     def folder(self) -> Path:
@@ -161,7 +181,7 @@ class CellRunner:
         return (trials[seed] for seed in groups)
 
     def _scenario(self, cells: Sequence[Case], seed: int, *, shared: bool) -> tuple[Path, Scenario]:
-        faults = [keys | ({"optional": True} if shared else {}) for keys in _in_turn(cells)]
+        faults = [keys | ({"optional": True} if shared else {}) for keys in _in_turn(cells, self.first_at_s)]
         slug = f"shared-{seed}" if shared else _slug(cells[0].id) if cells else "no-faults"
         changes: Keys = {"name": f"{self.loaded.name[:_NAME_MAX]}-{slug}"}
         if changed := {**self.workload, **({"workers": 1} if cells and cells[0].one_instance else {})}:
@@ -171,6 +191,7 @@ class CellRunner:
         path = self.folder / "scenarios" / f"{slug}.toml"
         path.parent.mkdir(exist_ok=True)
         made = self._description.write_with(changes, faults, path)
+        self.cells_of[made.name] = cells
         return path, made.model_copy(update={"cluster": self.loaded.cluster})
 
     @cached_property
@@ -188,7 +209,7 @@ def needs_fresh_start(cell: Case) -> bool:
     return any(keys.get("at_s") == 0 for keys in cell.faults) and any(traits.of(it).before_load for it in cell.specs)
 
 
-def _in_turn(cells: Sequence[Case]) -> list[dict[str, Any]]:
+def _in_turn(cells: Sequence[Case], first_at_s: float = inf) -> list[dict[str, Any]]:
     """Return the faults of cells, each with the keys that start it."""
     faults: list[dict[str, Any]] = []
     for cell in cells:
@@ -199,7 +220,8 @@ def _in_turn(cells: Sequence[Case]) -> list[dict[str, Any]]:
             if "at_s" not in keys and "when" not in keys:
                 start = {"after": len(faults) - 1} if faults else {"at_s": _FIRST_AT_S}
             elif before < 0:  # the workers need this time to get going
-                start = {}
+                is_late = "at_s" in keys and lead_s > first_at_s
+                start = {"at_s": round(keys["at_s"] - lead_s + first_at_s, 1)} if is_late else {}
             elif "at_s" in keys:
                 start["at_s"] = round(keys["at_s"] - lead_s, 1)
             else:

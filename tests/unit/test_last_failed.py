@@ -1,0 +1,134 @@
+"""`battery --last-failed`, and the pages of earlier batteries; for an application on paper."""
+
+import os
+
+import pytest
+
+from onceproof.cli.applications import battery_board
+from onceproof.cli.main import main
+from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record import campaign
+from onceproof.suite.campaigns.battery import plans
+from tests.unit.test_shared_battery import APP, Paper
+
+BAD = "refuse-writes"
+
+
+@pytest.fixture
+def paper(tmp_path, monkeypatch):
+    paper = Paper(tmp_path, monkeypatch)
+    paper.bad = [BAD]
+    return paper
+
+
+def again(paper, **options):
+    paper.runs.clear()
+    return paper.battery(last_failed=True, **options)
+
+
+def test_only_the_failed_plan_is_repeated_until_it_passes(paper):
+    paper.battery(quick=True)
+    assert not again(paper).held
+    assert paper.runs == [[BAD]]
+    paper.bad = []
+    assert again(paper).headline.startswith("PASSED: nothing was found; 1 plan passed")
+    assert paper.runs == [[BAD]]
+
+
+def test_it_keeps_the_quick_form_of_a_plan(paper):
+    paper.bad = ["kill-worker@begun"]
+    paper.battery(quick=True)
+    paper.faults.clear()
+    again(paper)
+    assert paper.faults["kill-worker@begun"][0]["lasts_s"] == 0.3
+
+
+def test_a_plan_that_failed_alone_is_repeated_alone(paper):
+    paper.battery(only=["poison", BAD])
+    again(paper)
+    assert list(paper.scenarios) == ["poison", BAD]
+    assert paper.runs == [[BAD]]
+
+
+def test_all_plans_of_a_run_that_no_plan_explains_are_repeated(paper):
+    paper.placed = False
+    paper.battery(quick=True, jobs=1)
+    shared = paper.runs[-1]
+    again(paper, jobs=1)
+    assert paper.runs[0] == shared
+
+
+def test_a_finding_without_a_time_is_that_of_the_only_plan_of_its_run(paper):
+    paper.battery(quick=True)
+    paper.placed = False
+    assert again(paper).headline.startswith(f"FAILED: lost × 1 (no-rewind) first in {BAD};")
+
+
+def test_an_interrupted_repeat_forgets_no_plan(paper):
+    paper.battery(quick=True)
+    paper.ends_at_run = 0
+    with pytest.raises(KeyboardInterrupt):
+        again(paper)
+    paper.ends_at_run = None
+    again(paper)
+    assert paper.runs == [[BAD]]
+
+
+def test_an_interrupted_repeat_can_be_resumed(paper):
+    paper.battery(quick=True)
+    paper.ends_at_run = 0
+    with pytest.raises(KeyboardInterrupt):
+        again(paper)
+    paper.ends_at_run = None
+    paper.bad = []
+    assert paper.battery(resume=True).headline.startswith("PASSED: nothing was found; 1 plan passed")
+
+
+def test_the_failures_of_another_description_are_not_repeated(paper):
+    paper.battery(quick=True)
+    campaign.read(paper.folder).model_copy(update={"name": "another"}).write(paper.folder)
+    paper.bad = []
+    assert len(again(paper, quick=True).tried) > 10
+
+
+def test_without_a_failure_all_plans_are_tried(paper):
+    paper.bad = []
+    done = again(paper, quick=True)
+    assert "no plan of my-copy has failed" in paper.said[0]
+    assert len(done.tried) > 10
+
+
+@pytest.mark.parametrize("other", [["--only", BAD], ["--print"], ["--resume"]])
+def test_it_is_refused_with_another_choice_of_plans(capsys, other):
+    assert main(["battery", str(APP), "--last-failed", *other]) == 2
+    assert f"--last-failed: cannot be combined with {other[0]}" in capsys.readouterr().err
+
+
+def test_an_earlier_battery_keeps_its_page(paper):
+    paper.battery(quick=True)
+    os.utime(paper.folder / "campaign.html", (0, 86_400))
+    paper.bad = []
+    again(paper)
+    assert "FAILED" in (paper.folder / "campaign-19700102T000000.html").read_text()
+    page = (paper.folder / "campaign.html").read_text()
+    assert 'href="campaign-19700102T000000.html"' in page
+    assert "The writes to copies were refused for some seconds." in page
+
+
+def test_each_plan_says_in_the_past_tense_what_it_did():
+    for case in plans.every(scenario.load(APP)):
+        assert not case.faults or {"was", "were", "took", "got", "refused", "answered", "left", "closed"} & set(
+            case.does.split()
+        ), case.id
+
+
+def test_a_terminal_gets_each_plan_and_the_finding(paper):
+    paper.battery(quick=True)
+    lines = list(battery_board.conclusion(campaign.read(paper.folder)))
+    assert f"failed     {BAD}" in lines
+    assert any("It did not seek." in line for line in lines)
+
+
+def test_a_finding_ends_with_the_command_for_after_the_fix(paper, capsys):
+    assert main(["battery", str(APP), "--quick", "--runs", str(paper.folder)]) == 1
+    assert f"after a fix: onceproof battery {APP} --last-failed --keep --runs {paper.folder}" in capsys.readouterr().out
