@@ -43,7 +43,7 @@ class _Lease:
     lock: FileLock
     guardian: Guardian
 
-    def end(self, *, keep: bool) -> None:
+    def end(self, *, keep: bool, suspend: bool = False) -> None:
         """Give the cluster back, and remove it unless it is kept. A first signal does not cut the removal short."""
         with ExitStack() as steps:  # in reverse order, and each even if another raises
             if not keep:
@@ -53,6 +53,8 @@ class _Lease:
             steps.callback(self.guardian.close, keep=keep)
             try:
                 if keep:
+                    if suspend and isinstance(self.cluster, StartedCluster):
+                        self.cluster.suspend()
                     kept.give_back(self.cluster.folder)
                 else:
                     self.cluster.down()
@@ -62,12 +64,12 @@ class _Lease:
 
 
 @contextmanager
-def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterator[Cluster]:
+def lease(spec: ClusterSpec, *, keep: bool, suspend: bool = False, say: Say = lambda _: None) -> Iterator[Cluster]:
     """Lease a healthy cluster for one run: a kept cluster that fits and is free, otherwise a new one.
 
     With `keep`, the cluster stays up for the next run unless it is used up, has settings that may be secrets, or an
-    exception left it unhealthy. Without `keep`, it is always removed. Raises HarnessError or DeadlineError when no
-    cluster can be started.
+    exception left it unhealthy. With `suspend` too, it answers nobody until then. Without `keep`, it is always removed.
+    Raises HarnessError or DeadlineError when no cluster can be started.
     """
     if keep:
         kept.idle_s()
@@ -91,7 +93,7 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
             if not keep:
                 say(f"removing cluster {cluster.address.name}")
         finally:
-            leased.end(keep=keep)
+            leased.end(keep=keep, suspend=suspend)
 
 
 class Clusters:
@@ -100,8 +102,9 @@ class Clusters:
     `say` is called with a line for each cluster that is started, used again, removed or, against `keep`, not kept.
     """
 
-    def __init__(self, *, keep: bool, say: Say = lambda _: None) -> None:
+    def __init__(self, *, keep: bool, suspend: bool = False, say: Say = lambda _: None) -> None:
         self._keep, self._say = keep, say
+        self._suspend = suspend
         self._held: dict[str, tuple[Cluster, ExitStack]] = {}
         self._pinned: set[str] = set()
         self._borrowed: list[str] = []
@@ -132,7 +135,8 @@ class Clusters:
             self._end_lease(key)
         if key not in self._held:
             lease_stack = ExitStack()
-            self._held[key] = lease_stack.enter_context(lease(spec, keep=self._keep, say=self._say)), lease_stack
+            cluster = lease_stack.enter_context(lease(spec, keep=self._keep, suspend=self._suspend, say=self._say))
+            self._held[key] = cluster, lease_stack
         return self._held[key][0]
 
     def keep_only(self, specs: Iterable[ClusterSpec]) -> None:
@@ -174,19 +178,21 @@ def _take(spec: ClusterSpec, say: Say) -> _Lease:
         if cluster is None:
             lock.release()
             continue
+        leased = _Lease(cluster, lock, Guardian(cluster.folder))  # the last guardian leaves when it is taken
         objection = kept.take(cluster.folder)
+        cluster.wake()
         if not cluster.healthy():
             objection = "is not healthy"
         if not objection:
             say(f"using the kept cluster {name}")
-            return _Lease(cluster, lock, Guardian(cluster.folder))
+            return leased
         say(f"removing the kept cluster {name}, which {objection}")
         cleanup.kill_processes(cluster.folder)
-        _Lease(cluster, lock, Guardian(cluster.folder)).end(keep=False)
+        leased.end(keep=False)
     return _make(spec, choice.name, say)
 
 
-def _reopen(name: str, spec: ClusterSpec, runtime: str) -> Cluster | None:
+def _reopen(name: str, spec: ClusterSpec, runtime: str) -> StartedCluster | None:
     try:
         stored = json.loads((paths.clusters_dir() / name / "cluster.json").read_text())
         same = ClusterSpec.model_validate({**stored["spec"], "runtime": spec.runtime}).key == spec.key

@@ -34,6 +34,9 @@ from onceproof.harness.model.scenarios import ageing
 from onceproof.harness.model.spec import ClusterSpec
 
 _UP_DEADLINE_S = 90
+_WAKE_DEADLINE_S = 20
+_SUSPENDED = "suspended"
+_WIRED = "wired.json"
 _SLOW_START_S = 30  # until then the logs are not read for progress, which takes time from the nodes
 _LOGGER = re.compile(rb"\(([\w.$]+)\)$", re.MULTILINE)  # at the end of a line of a node's log
 _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
@@ -178,6 +181,32 @@ class StartedCluster(Cluster, Nodes, Database):
     def _registered(self) -> bool:
         return len(self.admin.brokers()) == len(topology.BROKERS)
 
+    def suspend(self) -> None:
+        """Pause all services until `wake`, so that they answer nobody and take no processor time."""
+        (self.folder / _SUSPENDED).touch()
+        for service in self._lasting_services():
+            if self.state(service) == "running":
+                self.pause(service)
+
+    def wake(self) -> None:
+        """Undo `suspend`, if it was done, and wait for the controllers' election. `healthy` tells the result."""
+        if not (self.folder / _SUSPENDED).exists():
+            return
+        (self.folder / _SUSPENDED).unlink()
+        with suppress(Exception):  # a service may have been killed meanwhile
+            for service in reversed(self._lasting_services()):
+                if self.state(service) == "paused":
+                    self.resume(service)
+            until("the kept cluster to wake", self._is_awake, deadline_s=_WAKE_DEADLINE_S, abort=self._check_running)
+
+    def _lasting_services(self) -> list[str]:
+        """Return the services that stay between runs. Controllers lead, since they would fence a paused broker."""
+        nodes = sorted(topology.NODES, key=topology.is_controller, reverse=True)
+        return [*nodes, "toxiproxy", *(["wire"] if (self.folder / _WIRED).exists() else [])]
+
+    def _is_awake(self) -> bool:
+        return self.admin.controller_leader() >= 0 and self._registered()
+
     def heal(self) -> None:
         self.give_log_directories_back()
         self.make_room()
@@ -226,7 +255,7 @@ class StartedCluster(Cluster, Nodes, Database):
 
     def _running_wire(self, release: str) -> dict[str, str]:
         """Return the upstreams that lead through the request proxy. That of a kept cluster serves the next command."""
-        described = self.folder / "wired.json"
+        described = self.folder / _WIRED
         with suppress(OSError, ValueError, KeyError):
             upstreams: dict[str, str] = json.loads(described.read_text())[release]
             if self.state("wire") == "running":

@@ -33,7 +33,9 @@ def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = ""
     )
     kept_jvm.allow(keep=keep)
     jobs = getattr(options, "jobs", 1) or sharing.default_jobs()
-    return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source, jobs=jobs)
+    return Runner(
+        folder=folder, master=options.spark_master, keep=keep, suspends=True, quiet=quiet, source=source, jobs=jobs
+    )
 
 
 def with_options(loaded: Scenario, options: argparse.Namespace) -> Scenario:

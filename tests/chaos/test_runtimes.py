@@ -5,12 +5,15 @@ import os
 import signal
 import subprocess
 import sys
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
+from http.client import HTTPConnection
 
 import psutil
 import psycopg
 import pytest
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient
 
 from onceproof import load_scenario
 from onceproof.harness.base.deadlines import until
@@ -96,6 +99,28 @@ def test_a_kept_cluster_is_used_again_and_its_database_runs_no_programs(tmp_path
                     connection.execute("COPY mine FROM PROGRAM 'true'")
             with pytest.raises(psycopg.OperationalError, match="rejects"):
                 psycopg.connect(url, user="onceproof")
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+@pytest.mark.parametrize("runtime", ["local", "docker"])
+def test_a_suspended_cluster_answers_nobody_until_its_next_lease(runtime, tmp_path, monkeypatch):
+    monkeypatch.setenv("ONCEPROOF_HOME", str(another_home(tmp_path / "home")))
+    with runtimes.given(runtime):
+        with pool.lease(ClusterSpec(), keep=True, suspend=True) as first:
+            brokers = first.reading().bootstrap
+        with pytest.raises(KafkaException):
+            AdminClient({"bootstrap.servers": brokers}).list_topics(timeout=4)
+        with closing(HTTPConnection("127.0.0.1", first.address.toxiproxy_port, timeout=1)) as toxiproxy:
+            toxiproxy.request("GET", "/version")
+            with pytest.raises(TimeoutError):
+                toxiproxy.getresponse()
+        with pool.lease(ClusterSpec(), keep=True, suspend=True) as second:
+            assert second.folder == first.folder
+            second.admin.create_topics(["awake"], partitions=3, replicas=3, config={})
+            await_leaders(second.admin, ["awake"], partitions=3, replicas=3)
+            monkeypatch.setenv("ONCEPROOF_KEEP_S", "1")
+    until("the idle cluster to be removed", lambda: not first.folder.exists(), deadline_s=90)
 
 
 def naming(folder):

@@ -25,7 +25,7 @@ def options(tmp_path, monkeypatch):
     """Options whose cluster fails with an error that names the scenario, the master and `keep`."""
     asked = []
 
-    def lease(_spec, *, keep, say):
+    def lease(_spec, *, keep, say, suspend):
         raise HarnessError(f"{asked[-1]}, keep={keep}")
 
     monkeypatch.setattr(pool, "lease", lease)

@@ -156,7 +156,7 @@ def _draft(options: argparse.Namespace) -> int:
         samples = init_options.samples(options, Path(scratch))
         if not options.quiet:
             commands.say("\n".join(map(sample_summary.text, samples)))
-        runner = Runner(folder=Path(scratch, "runs"), keep=options.keep, quiet=options.quiet)
+        runner = Runner(folder=Path(scratch, "runs"), keep=options.keep, suspends=True, quiet=options.quiet)
         kept_jvm.allow(keep=options.keep)
         if options.keep:
             spark_warmup.start_spark()

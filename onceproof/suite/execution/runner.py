@@ -47,7 +47,7 @@ class Runner:
     which the command that repeats a run takes its secrets; `command` returns that command in place of
     `repeat.command`. `shared_clusters` are the clusters of a longer session, which removes them itself. `jobs` is how
     many runs `each` executes at a time, and `samples_max` how many samples their findings have. `on_prepared`
-    gets each run before its first step.
+    gets each run before its first step. If it `suspends`, a kept cluster answers nobody until its next lease.
     """
 
     folder: Path
@@ -62,6 +62,7 @@ class Runner:
     jobs: int = 1
     samples_max: int = SAMPLES_MAX
     on_prepared: Callable[[Run], None] = lambda _: None
+    suspends: bool = False
     _fixed: dict[str, str] = field(default_factory=dict, init=False)  # `sharing.fixed_in` of each application
     _warned: set[str] = field(default_factory=set, init=False)
     _failed_starts: dict[str, list[HarnessError]] = field(default_factory=dict, init=False)
@@ -74,7 +75,7 @@ class Runner:
     @cached_property
     def clusters(self) -> Clusters:
         """The clusters of the runs that are executed alone."""
-        return self.shared_clusters or Clusters(keep=self.keep, say=self.progress.say)
+        return self.shared_clusters or Clusters(keep=self.keep, suspend=self.suspends, say=self.progress.say)
 
     def __enter__(self) -> Self:
         return self
