@@ -132,3 +132,10 @@ def test_a_terminal_gets_each_plan_and_the_finding(paper):
 def test_a_finding_ends_with_the_command_for_after_the_fix(paper, capsys):
     assert main(["battery", str(APP), "--quick", "--runs", str(paper.folder)]) == 1
     assert f"after a fix: onceproof battery {APP} --last-failed --keep --runs {paper.folder}" in capsys.readouterr().out
+
+
+def test_a_passed_repeat_ends_with_the_command_for_all_plans(paper, capsys):
+    paper.battery(quick=True)
+    paper.bad = []
+    assert main(["battery", str(APP), "--last-failed", "--runs", str(paper.folder)]) == 0
+    assert f"the fix may fail others; next: onceproof battery {APP} --quick --keep" in capsys.readouterr().out

@@ -2,7 +2,7 @@
 
     onceproof battery orders.toml --quick    the plans that hit instances, outputs and inputs, in minutes
     onceproof battery orders.toml            about thirty plans in a few runs, and a page
-    onceproof battery orders.toml --last-failed    the plans that the last battery did not pass
+    onceproof battery orders.toml --last-failed    the plans that failed in the last battery
     onceproof battery orders.toml --print    the scenario of each plan, and nothing else
 
 Exit status: 0 if every plan was valid and no request broke a rule, 1 otherwise, 2 for bad input.
@@ -25,6 +25,7 @@ _HELP = CommandHelp(
     "was tried passed.",
     examples={
         "Try the quick plans, and stop after a run with a finding": "onceproof battery app.toml --quick",
+        "After a fix, repeat the plans that failed": "onceproof battery app.toml --last-failed --keep",
         "Try all plans on another release of Kafka, and write a report for CI": (
             "onceproof battery app.toml --kafka 4.1.x --junit battery.xml"
         ),
@@ -58,22 +59,22 @@ def add(subcommands: Any) -> None:
         action="append",
         default=[],
         metavar="PLAN",
-        help="run only this plan (a named set of faults), in a run that it shares with no other plan; may be repeated",
+        help="run only this plan, in a run that it shares with no other plan; may be repeated",
     )
     battery.add_argument(
         "--last-failed",
         action="store_true",
-        help="run only the plans that the last battery in the --runs folder did not pass, or all if there are none",
+        help="run only the plans that failed in the last battery of the --runs folder, or all if there are none",
     )
     battery.add_argument(
         "--first",
         action="store_true",
-        help="start no further run after the application has failed under one plan (a named set of faults)",
+        help="start no further run after the application has failed under one plan",
     )
     battery.add_argument(
         "--print",
         action="store_true",
-        help="print each plan (a named set of faults) as a scenario file, and run nothing",
+        help="print each plan as a scenario file, and run nothing",
     )
     battery.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
     battery.add_argument("--seed", type=values.seed, metavar="N", help="seed of the first run (default: 1)")
@@ -87,7 +88,7 @@ def add(subcommands: Any) -> None:
     battery.add_argument(
         "--quiet",
         action="store_true",
-        help="print only one line for each plan (a named set of faults), and the path of the summary page",
+        help="print only one line for each plan, and the path of the summary page",
     )
     battery.set_defaults(command=command)
 
@@ -95,7 +96,7 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
     from onceproof.cli.applications import battery_board
-    from onceproof.suite.campaigns.battery import plans
+    from onceproof.suite.campaigns.battery import earlier, plans
     from onceproof.suite.campaigns.battery.strategy import BatteryStrategy
     from onceproof.suite.campaigns.description import Description
 
@@ -126,22 +127,28 @@ def command(options: argparse.Namespace) -> int:
     with campaigns.told_if_interrupted(options, strategy.journal):
         done = strategy.execute()
     record = strategy.journal.record
-    after_fix = [f"after a fix: {shlex.join(_command_after_fix(options))}"] if record.wrong else []
+    next_step = []
+    if record.wrong:
+        next_step = [f"after a fix: {_next_command(options, '--last-failed')}"]
+    elif earlier.repeated_plans(record):
+        with_all_plans = _next_command(options, *(["--quick"] if record.is_quick else []))
+        next_step = [f"only the failed plans were repeated, and the fix may fail others; next: {with_all_plans}"]
     if has_board:
-        commands.say("\n".join([*battery_board.conclusion(record), *after_fix]))
+        commands.say("\n".join([*battery_board.conclusion(record), *next_step]))
         details = []
     else:
-        details = [done.page(brief=True).partition("\n")[2], *[done.left_line] * options.quick, *after_fix]
+        details = [done.page(brief=True).partition("\n")[2], *[done.left_line] * options.quick, *next_step]
     status = commands.AS_EXPECTED if done.held else commands.NOT_AS_EXPECTED
     return campaigns.conclude(options, strategy.journal, record.model_dump(mode="json"), details, status)
 
 
-def _command_after_fix(options: argparse.Namespace) -> list[str]:
-    """Return the command that repeats the plans which have failed, with the options that say where and on what."""
-    words = ["onceproof", "battery", str(options.scenario), "--last-failed", "--keep"]
+def _next_command(options: argparse.Namespace, *choice: str) -> str:
+    """Return a battery with this choice of plans, and with the given options that say where and on what."""
+    words = ["onceproof", "battery", str(options.scenario), *choice, "--keep"]
     if options.runs != _RUNS:
         words += ["--runs", str(options.runs)]
     for name in ("kafka", "runtime", "seed"):
         if (value := getattr(options, name, None)) is not None:
             words += [f"--{name}", str(value)]
-    return words + [f"--allow-{name}" for name in ("writes", "commands") if getattr(options, f"allow_{name}", False)]
+    words += [f"--allow-{name}" for name in ("writes", "commands") if getattr(options, f"allow_{name}", False)]
+    return shlex.join(words)
