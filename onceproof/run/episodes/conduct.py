@@ -19,7 +19,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, requests, standard, words
+from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, repairs, requests, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.fields import repeats_a_key
@@ -76,6 +76,7 @@ class EpisodeConduct:
         self._own_copies: list[Copy] = []
         self._sent: dict[str, int] = {}
         self._lasting: dict[tuple[int, Difference], float] = {}
+        self._tables = frozenset[str]()  # the outputs that were tables at the last look
         self.needs_control = False
 
     def look(self) -> Look:
@@ -83,7 +84,9 @@ class EpisodeConduct:
         return self._backdrop.remove(self._whole_look())
 
     def _whole_look(self) -> Look:
-        return self._outputs.look() + self._responses.look()
+        look = self._outputs.look() + self._responses.look()
+        self._tables = frozenset(output.name for output in look if output.is_table)
+        return look
 
     def is_behind(self) -> bool:
         """Return whether the program has a lag."""
@@ -285,9 +288,16 @@ class EpisodeConduct:
         else:
             is_surplus = all(difference.went_too_far for difference in found.shared)
             is_surplus &= all(outcome.is_repeat(difference) for _, difference in found.damages)
-            missing_s = _KEPT_S if self.promises.hides_work else _MISSING_S  # a retry may be waiting in a file
+            missing_s = _KEPT_S if self._may_repair(found) else _MISSING_S
             least_s = _WRONG_S if is_surplus and not self._mirrors.differ else missing_s
         return max(least_s + self._quiet_s, self._context.plan.scenario.done.quiet_s or 0)
+
+    def _may_repair(self, found: Outcome) -> bool:
+        assert self._standard is not None
+        responses = set(self._standard.responses)
+        tables = (self.outputs_reached & self._tables) - responses
+        others = (self.outputs_reached - tables) | responses
+        return repairs.are_possible(found, self.promises, tables=tables, others=others)
 
     @coded("no-standard")
     def _measure(self) -> Standard:

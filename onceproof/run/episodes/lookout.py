@@ -195,7 +195,8 @@ class Lookout:
             _, found = self._episodes.outcome_so_far(is_resting=True)
             wrong = [total for total in found.shared if not total.doubt]
             patience_s = self._episodes.patience_s(Outcome(damages=(), shared=wrong, allowed={})) - _ENDING_S
-            return not wrong or time.monotonic() - began > patience_s
+            # The end of the run waits for a job that repairs them, and the other plans follow if one does.
+            return not wrong or time.monotonic() - began > min(patience_s, _REST_S)
 
         until("late effects on the totals", is_decided, deadline_s=_REST_S + _MARGIN_S, every_s=_LOOK_EVERY_S)
         if wrong:
