@@ -20,6 +20,7 @@ _MARGIN_S, _OPTIONAL_MARGIN_S = 15.0, 4.0
 _MARGIN_OF_ALL_S = 60.0
 _IN_FLIGHT_S = 5.0  # for commits of what was written before
 _ANSWER_S = 1.0  # for the responses to what was written before
+_RETRYING_S = 3.0  # a request that is open for so long may end in any way
 _TAKEOVER_S = 10.0
 
 
@@ -116,7 +117,8 @@ class Recovery(RecoveryWatch):
         def rejects_all() -> bool:
             answers = [event for event in self.of(CallsAnswered) if event.at > began + _ANSWER_S]
             is_late = any(event.failed and event.at > began + _IN_FLIGHT_S for event in answers)
-            return until_rejected and not has_commits and is_late and not any(event.workers for event in answers)
+            may_retry = any(event.workers or event.waited_s > _RETRYING_S for event in answers)
+            return until_rejected and not has_commits and is_late and not may_retry
 
         with awaiting(f"the instances to give up the writes that fault {self.id} makes fail", most_s):
             self.until(given_up, most_s, every_s=0.1)

@@ -31,10 +31,11 @@ def test_fetches_do_not_end_an_outage(transactional, position, ends_early):
 
 
 @pytest.mark.parametrize(
-    ("acknowledged", "until_rejected", "ends_early"), [([], True, True), ([0], True, False), ([], False, False)]
+    ("acknowledged", "waited_s", "until_rejected", "ends_early"),
+    [([], 0.1, True, True), ([0], 0.1, True, False), ([], 0.1, False, False), ([], 5.0, True, False)],
 )
-def test_an_outage_may_end_when_every_request_is_rejected(acknowledged, until_rejected, ends_early):
-    answers = CallsAnswered(at=time.monotonic() + 60, t=0.0, n=1, workers=acknowledged, failed=[0])
+def test_an_outage_may_end_when_every_request_is_rejected(acknowledged, waited_s, until_rejected, ends_early):
+    answers = CallsAnswered(at=time.monotonic() + 60, t=0.0, n=1, workers=acknowledged, failed=[0], waited_s=waited_s)
     pipeline = SimpleNamespace(claim=Claim(transactional=False, position="none"))
     workers = SimpleNamespace(incarnations=SimpleNamespace(workers=[0]))
     noted = []

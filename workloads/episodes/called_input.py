@@ -1,5 +1,6 @@
 """An input whose steps are calls: make them, enter them in the ledger, and keep their responses for later steps."""
 
+import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -67,6 +68,12 @@ class CalledInput:
         self.disturbings: deque[Disturbing] = deque()
         self.answered: set[int] = set()
         self.failed: set[int] = set()
+        self._open_since: list[float] = []
+
+    @property
+    def waited_s(self) -> float:
+        """For how long the oldest open call has had no result."""
+        return time.monotonic() - self._open_since[0] if self._open_since else 0.0
 
     def call(self, step: Step, session: Session, turn: int, then: Callable[[Result], None]) -> None:
         """Begin a call as the next input. Raises MissingReference."""
@@ -80,8 +87,11 @@ class CalledInput:
             disturbing.wanted -= 1
             disturbing.running += 1
             prepared = committed_late(prepared) if disturbing.how == "late-commit" else prepared
+        began = time.monotonic()
+        self._open_since.append(began)
 
         def on_result(result: Result) -> None:
+            self._open_since.remove(began)
             stored(only_reads or not result.ending)  # a read ends no episode, and is made again at rest
             self._keep(step, session, result)
             if disturbing is not None:

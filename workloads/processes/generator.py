@@ -199,7 +199,12 @@ class Generator:
             return
         self._answers_reported = time.monotonic()
         for called in (called for called in self._called.values() if called.answered or called.failed):
-            self._child.emit("calls-answered", workers=sorted(called.answered), failed=sorted(called.failed))
+            self._child.emit(
+                "calls-answered",
+                workers=sorted(called.answered),
+                failed=sorted(called.failed),
+                waited_s=round(called.waited_s, 1),
+            )
             called.answered.clear()
             called.failed.clear()
 

@@ -72,12 +72,13 @@ class RowsCommittedLate(FaultEvent):
 class CallsAnswered(ProcessEvent):
     """These instances have acknowledged requests that write, since the last such event.
 
-    Those in `failed` have answered such a request with an error.
+    Those in `failed` have answered such a request with an error. The oldest open request has waited for `waited_s`.
     """
 
     kind: ClassVar = "calls-answered"
     workers: list[int]
     failed: list[int] = Field(default_factory=list)
+    waited_s: float = 0.0
 
 
 class BulkSent(ProcessEvent):
