@@ -117,6 +117,7 @@ class KillWorker:
             does = "An instance was killed at a moment that was not aimed at any write, and started again."
             unaimed = plan("kill-worker@any-time", 231, {**keys, "after_s": _UNAIMED_S}, quick=quick, does=does)
             yield from for_services(unaimed, observed, lambda part: not part.claim.transactional)
+        if scenario.app:
             # A repeat that comes only after the session may come later than the program remembers its id.
             does = "An instance was killed, and its partitions were taken over only when its session had ended."
             late = plan("kill-worker@session", 232, keys | {"skip_session": False}, alone=True, quick=None, does=does)
