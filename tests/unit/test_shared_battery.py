@@ -24,6 +24,7 @@ from onceproof.suite.campaigns.battery import shared as battery_shared
 from onceproof.suite.campaigns.battery.strategy import BatteryStrategy
 from onceproof.suite.campaigns.shared_runs import suspects, trials
 from onceproof.suite.campaigns.shared_runs.trials import CellOutcome, CellRunner
+from onceproof.suite.execution import sharing
 from onceproof.suite.execution.finished_run import FinishedRun
 from onceproof.suite.execution.runner import Runner
 from tests import fixed_faults
@@ -180,6 +181,14 @@ def test_a_plan_runs_alone_only_if_neighbours_may_have_caused_its_finding(paper,
     assert ("refuse-writes" in paper.run_alone) == alone
     assert not (done.held or done.unexplained or done.untried)
     assert ("$ again shared-" in done.page()) != alone
+
+
+def test_a_finding_of_a_program_with_fixed_names_is_confirmed_without_neighbours(paper, monkeypatch):
+    monkeypatch.setattr(sharing, "always_has_cluster", lambda _: True)
+    monkeypatch.setattr(sharing, "clusters_max", lambda jobs: jobs)
+    paper.bad = ["refuse-writes"]
+    assert not_valid(paper.battery(quick=True)) == {"refuse-writes": "invalid"}
+    assert "refuse-writes" in paper.run_alone
 
 
 def test_no_plan_is_valid_by_a_run_that_is_not(paper):

@@ -44,10 +44,10 @@ def need(scenario: Scenario, seed: int) -> Need:
     plain = scenario.cluster.usual_listeners and not scenario.cluster.aged and scenario.workload.database != POSTGRESQL
     healthy = scenario.bug is None and scenario.expect.expected_verdict == "valid"
     on_lanes = all(capabilities.needed(each) <= OF_LANES for each in faults)
-    return "lanes" if plain and healthy and on_lanes and not _always_has_cluster(scenario) else "cluster"
+    return "lanes" if plain and healthy and on_lanes and not always_has_cluster(scenario) else "cluster"
 
 
-def _always_has_cluster(scenario: Scenario) -> bool:
+def always_has_cluster(scenario: Scenario) -> bool:
     """Return whether no run of a description shares its cluster, as with fixed names or a control run."""
     return scenario.pipeline.expectation.episodes or (scenario.app is not None and scenario.app.names_are == "fixed")
 
@@ -85,7 +85,7 @@ def fixed_in(run: Run) -> str:
         "transactional id": tracker.all_transactional_ids,
         "topic": run.context.created.seen_topics,
     }
-    for kind, names in () if _always_has_cluster(run.plan.scenario) else used.items():
+    for kind, names in () if always_has_cluster(run.plan.scenario) else used.items():
         if fixed := sorted(each for each in names if run.names.prefix not in each):
             return f"the {kind} {fixed[0]:.100} does not contain {{prefix}}"
     return f"it listens on port {min(run.new_ports)}" if run.new_ports else ""

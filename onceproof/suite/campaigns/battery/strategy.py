@@ -112,7 +112,8 @@ class BatteryStrategy:
             workload=shared.load_to_repeat(loaded, failures) if failures else shared.load(loaded),
             first_at_s=self._first_at_s,
         )
-        self._search = Search(self.journal, self._cells, ByVerdict(self._campaign, self._worded))
+        rules = ByVerdict(self._campaign, self._worded, expects_no_twin=sharing.always_has_cluster(loaded))
+        self._search = Search(self.journal, self._cells, rules)
         self._campaign.share = self._share
         runner.on_prepared = self._steer
         if last and self._failed and not (only or resume):

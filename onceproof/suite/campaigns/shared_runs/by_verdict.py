@@ -18,14 +18,19 @@ from onceproof.suite.campaigns.shared_runs.trials import CellOutcome, Trial
 
 @dataclass
 class ByVerdict:
-    """The rules for a campaign. `worded` may add to the outcome that a shared run gives a case."""
+    """The rules for a campaign. `worded` may add to the outcome that a shared run gives a case.
+
+    An application that `expects_no_twin` has fixed names, and may have fixed files too. So not even a finding with a
+    cause is proved by a run that had neighbours.
+    """
 
     campaign: Campaign
     worded: Callable[[Outcome], Outcome] = lambda outcome: outcome
+    expects_no_twin: bool = False
 
     def accept(self, trial: Trial) -> None:
         """If the first finding ends the campaign, let a proved one do so even if no case can be blamed for it."""
-        if self.campaign.journal.first and _are_proved(trial.results.findings, trial):
+        if self.campaign.journal.first and self._are_proved(trial.results.findings, trial):
             self.campaign.journal.record.unexplained.append(trial.outcome)
 
     def try_alone(self, case: Case, *, suspected: bool) -> None:  # noqa: ARG002
@@ -36,7 +41,7 @@ class ByVerdict:
         """Give a case what began during it, if that is proved."""
         met, reasons, record = trial.met[index], trial.reasons_during(index), self.campaign.journal.record
         stuck = any(each.cause for each in reasons) and any(traits.of(each).odd_records for each in met.cell.specs)
-        if _are_proved(findings, trial) and not met.missing:
+        if self._are_proved(findings, trial) and not met.missing:
             record.unexplained = [each for each in record.unexplained if each.run != trial.folder.name]
             self._add(met, trial, findings, reasons)
         elif stuck and not findings:
@@ -75,7 +80,8 @@ class ByVerdict:
         )
         self.campaign.journal.add(self.worded(outcome))
 
-
-def _are_proved(findings: Sequence[Finding], trial: Trial) -> bool:
-    """Return whether these findings are the application's own: another run of it may share a file with this one."""
-    return bool(findings) and (not trial.had_neighbours or any(each.cause for each in findings))
+    def _are_proved(self, findings: Sequence[Finding], trial: Trial) -> bool:
+        """Return whether these findings are the application's own: another run of it may share a file with this one."""
+        if not trial.had_neighbours:
+            return bool(findings)
+        return not self.expects_no_twin and any(finding.cause for finding in findings)
