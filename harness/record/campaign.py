@@ -17,7 +17,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents, episode_text
 from onceproof.harness.record.results import BY_PROTOCOL, Finding, Limit, Lint, Proof, Reason, Results
 
-SCHEMA_VERSION = 2  # version 1 has no `limits`, `does` or `is_quick`
+SCHEMA_VERSION = 2  # version 1 has no `limits`, `does`, `is_quick`, `repeats`, `seeds` or `kafka`
 FILE = "campaign.json"
 Status = Literal["passed", "failed", "undecided", "not-reached", "skipped", "open"]
 Result = Literal["passed", "failed", "undecided", "incomplete"]
@@ -184,6 +184,9 @@ class CampaignRecord(documents.Model):
     - `cases_of`: for each shared run, the cases that were started in it.
     - `does`: in a battery, what each plan does, in one sentence.
     - `is_quick`: whether it is a battery with `--quick`.
+    - `repeats`: in a battery with `--last-failed`, the plans that it repeats.
+    - `seeds`: in a battery, the seed of each plan's own scenario.
+    - `kafka`: in a battery, the release that `--kafka` has chosen.
     - `lints`: the lints of all runs, each listed once.
     - `limits`: the waivers and the blind spots of all runs, each listed once.
     - `notes`: what the runs could not prove. Each note names the last run that reported it.
@@ -209,6 +212,9 @@ class CampaignRecord(documents.Model):
     cases_of: dict[str, list[str]] = Field(default={})
     does: dict[str, str] = Field(default={})
     is_quick: bool = False
+    repeats: list[str] = Field(default=[])
+    seeds: dict[str, int] = Field(default={})
+    kafka: str = ""
     lints: list[Lint] = Field(default=[])
     limits: list[Limit] = Field(default=[])
     notes: dict[str, str] = Field(default={})

@@ -26,13 +26,64 @@ def again(paper, **options):
     return paper.battery(last_failed=True, **options)
 
 
-def test_only_the_failed_plan_is_repeated_until_it_passes(paper):
+def until_failure(paper):
+    """Let a quick battery fail, and return the plans of its run up to the failed one."""
     paper.battery(quick=True)
+    [run] = [plans_of_run for plans_of_run in paper.runs if BAD in plans_of_run]
+    return run[: run.index(BAD) + 1]
+
+
+def test_the_failed_plan_is_repeated_after_the_same_plans_until_it_passes(paper):
+    repeated = until_failure(paper)
     assert not again(paper).held
-    assert paper.runs == [[BAD]]
+    assert paper.runs == [repeated]
     paper.bad = []
-    assert again(paper).headline.startswith("PASSED: nothing was found; 1 plan passed")
-    assert paper.runs == [[BAD]]
+    done = again(paper)
+    assert done.headline.startswith(f"PASSED: nothing was found; {len(repeated)} plan")
+    assert paper.runs == [repeated]
+    assert "poison" in done.left
+
+
+def test_damage_that_shows_one_plan_late_is_found_again(paper):
+    paper.delay = 1
+    paper.battery(quick=True, jobs=1)
+    assert again(paper).headline.startswith("FAILED")
+
+
+@pytest.mark.parametrize("quick", [False, True])
+def test_a_drawn_plan_keeps_its_faults(paper, quick):
+    paper.bad = ["drawn-1"]
+    paper.battery(jobs=1, seed=7)
+    drawn = paper.faults.pop("drawn-1")
+    again(paper, quick=quick)
+    assert paper.faults["drawn-1"] == drawn
+
+
+def test_it_keeps_the_release_of_kafka(paper):
+    paper.battery(only=[BAD], kafka="3.9.1")
+    paper.scenarios.clear()
+    again(paper)
+    assert paper.scenarios[BAD].cluster.version == "3.9.1"
+
+
+def test_a_repeat_without_faults_says_that_the_plans_were_skipped(paper):
+    paper.bad = ["no-faults"]
+    paper.battery(quick=True)
+    paper.bad = [BAD]
+    done = again(paper)
+    assert "skipped by --last-failed" in done.headline
+    assert BAD in done.left
+
+
+def test_an_interrupted_repeat_of_single_plans_forgets_none(paper):
+    paper.bad = ["poison", BAD]
+    paper.battery(only=paper.bad)
+    paper.ends_at_run = 1
+    with pytest.raises(KeyboardInterrupt):
+        again(paper)
+    paper.ends_at_run = None
+    paper.bad = [BAD]
+    assert again(paper).headline.startswith("FAILED")
 
 
 def test_it_keeps_the_quick_form_of_a_plan(paper):
@@ -59,29 +110,30 @@ def test_all_plans_of_a_run_that_no_plan_explains_are_repeated(paper):
 
 
 def test_a_finding_without_a_time_is_that_of_the_only_plan_of_its_run(paper):
+    paper.bad = ["commit-ahead"]
     paper.battery(quick=True)
     paper.placed = False
-    assert again(paper).headline.startswith(f"FAILED: lost × 1 (no-rewind) first in {BAD};")
+    assert again(paper).headline.startswith("FAILED: lost × 1 (no-rewind) first in commit-ahead;")
 
 
 def test_an_interrupted_repeat_forgets_no_plan(paper):
-    paper.battery(quick=True)
+    repeated = until_failure(paper)
     paper.ends_at_run = 0
     with pytest.raises(KeyboardInterrupt):
         again(paper)
     paper.ends_at_run = None
     again(paper)
-    assert paper.runs == [[BAD]]
+    assert paper.runs == [repeated]
 
 
 def test_an_interrupted_repeat_can_be_resumed(paper):
-    paper.battery(quick=True)
+    repeated = until_failure(paper)
     paper.ends_at_run = 0
     with pytest.raises(KeyboardInterrupt):
         again(paper)
     paper.ends_at_run = None
     paper.bad = []
-    assert paper.battery(resume=True).headline.startswith("PASSED: nothing was found; 1 plan passed")
+    assert paper.battery(resume=True).headline.startswith(f"PASSED: nothing was found; {len(repeated)} plan")
 
 
 def test_the_failures_of_another_description_are_not_repeated(paper):

@@ -96,7 +96,7 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
     from onceproof.cli.applications import battery_board
-    from onceproof.suite.campaigns.battery import earlier, plans
+    from onceproof.suite.campaigns.battery import plans
     from onceproof.suite.campaigns.battery.strategy import BatteryStrategy
     from onceproof.suite.campaigns.description import Description
 
@@ -130,7 +130,7 @@ def command(options: argparse.Namespace) -> int:
     next_step = []
     if record.wrong:
         next_step = [f"after a fix: {_next_command(options, '--last-failed')}"]
-    elif earlier.repeated_plans(record):
+    elif record.repeats:
         with_all_plans = _next_command(options, *(["--quick"] if record.is_quick else []))
         next_step = [f"only the failed plans were repeated, and the fix may fail others; next: {with_all_plans}"]
     if has_board:

@@ -16,23 +16,20 @@ def last(folder: Path, name: str) -> CampaignRecord | None:
     return record if (record.kind, record.name) == ("battery", name) else None
 
 
-def repeated_plans(record: CampaignRecord) -> list[str]:
-    """Return the plans of a battery with `--last-failed`; none of any other."""
-    outcomes = record.outcomes.values()
-    is_repeat = any(outcome.skipped_by == "--last-failed" for outcome in outcomes)
-    return sorted(outcome.case for outcome in outcomes if is_repeat and outcome.status != "skipped")
+def plans_to_repeat(record: CampaignRecord) -> list[str]:
+    """Return the plans that have failed, with those that came before them in their shared runs.
 
-
-def failed_plans(record: CampaignRecord) -> list[str]:
-    """Return the plans that have not passed, with those of the runs that no single plan explains.
-
-    If that battery has itself repeated failed plans, those that it did not get to have failed too.
+    Nothing has shown that such a plan fails alone: an earlier one may have used up the retries. Of a run that no single
+    plan explains, all are repeated. If that battery was itself a repeat, so are the plans that it did not get to.
     """
-    failed = [outcome.case for outcome in record.outcomes.values() if outcome.is_wrong]
-    failed += [plan for plan in repeated_plans(record) if record.outcomes[plan].status == "open"]
-    for run in (*record.unexplained, *record.examining):
-        failed += [run.case] if run.case in record.outcomes else record.cases_of.get(run.run, [])
-    return sorted(set(failed))
+    plans = {plan for plan in record.repeats if record.outcomes[plan].status == "open"}
+    for outcome in record.wrong:
+        of_run = record.cases_of.get(outcome.run, [])
+        if outcome.case in of_run:
+            plans.update(of_run[: of_run.index(outcome.case) + 1])
+        else:
+            plans.update([outcome.case] if outcome.case in record.outcomes else of_run)
+    return sorted(plans)
 
 
 def keep_page(folder: Path) -> None:

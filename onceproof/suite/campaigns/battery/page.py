@@ -11,6 +11,7 @@ from onceproof.report import pages
 from onceproof.report.table import Link, Table, markdown_text
 
 PAGE = "battery.md"
+_LEAVING = ("--quick", "--last-failed")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,7 +80,7 @@ class Battery:
             return {each.case: "; ".join(each.says) for each in outcomes if each.skipped_by == by}
 
         outcomes = record.outcomes.values()
-        left = [each.case for each in outcomes if each.status == "open" or each.skipped_by == "--quick"]
+        left = [each.case for each in outcomes if each.status == "open" or each.skipped_by in _LEAVING]
         return cls(
             name=record.name,
             tried=[PlanResult.of(each) for each in outcomes if each.is_decided],

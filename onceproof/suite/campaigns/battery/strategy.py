@@ -37,6 +37,7 @@ from onceproof.suite.execution.lookup import on_release
 
 _QUICK_RUNS_MAX = 2
 _REPEAT_AT_S = 1.0
+_NOT_FAILED = "it is not among the plans that failed in the last battery"
 
 
 class BatteryStrategy:
@@ -60,23 +61,27 @@ class BatteryStrategy:
         last_failed: bool = False,
     ) -> None:
         self._description = Description(file)
+        name = self._description.loaded.name
+        last = earlier.last(runner.folder, name) if last_failed or resume else None
+        self._repeats: list[str] = []
+        if last:
+            self._repeats = last.repeats if resume else earlier.plans_to_repeat(last)
+        if last_failed and not self._repeats:
+            say(f"--last-failed: no plan of {name} has failed in {runner.folder}, so all plans are tried")
+            quick |= last is not None and last.is_quick
+        if last and self._repeats:  # in the form in which they have failed
+            quick = last.is_quick
+            kafka = kafka or last.kafka or None
+            seed = last.seed if seed is None else seed
+            has_shared = last.habits is not None and NO_FAULTS not in self._repeats
+            only = () if has_shared else self._repeats
         self._loaded = loaded = on_release(self._description.loaded, kafka)
         folder = preflight.writable(runner.folder)
-        last = earlier.last(folder, loaded.name) if last_failed or resume else None
-        repeated = earlier.repeated_plans if resume else earlier.failed_plans
-        self._failed = repeated(last) if last else []
-        if last_failed and not self._failed:
-            say(f"--last-failed: no plan of {loaded.name} has failed in {folder}, so all plans are tried")
-        if last and (last_failed or self._failed):
-            quick |= last.is_quick
-        if last and self._failed:
-            has_shared = last.habits is not None and NO_FAULTS not in self._failed
-            only = () if has_shared else self._failed
         self._only = bool(only)
         self._quick = quick
         self._is_new = not resume
         self._has_opened = False
-        digest = journal.digest(loaded, list(only) or self._failed, quick)
+        digest = journal.digest(loaded, list(only) or self._repeats, quick)
         self.journal = Journal.open(
             folder,
             resume=resume,
@@ -89,6 +94,9 @@ class BatteryStrategy:
         )
         self.journal.view = lambda: files.write(folder / page.PAGE, self.battery.page())
         self.journal.record.is_quick = quick
+        self.journal.record.kafka = loaded.cluster.version if kafka else ""
+        if last and self._repeats:
+            self._succeed(last)
         self._plans: dict[str, Case] = {}
         self.course = Course(self.journal.record, self._plans, goes_on=not self.journal.first)
         self._jobs: dict[str, Job] = {}
@@ -104,7 +112,7 @@ class BatteryStrategy:
             overlap="none" if self.journal.first else "start",
             keep=True,
         )
-        failures = [last.outcomes[plan] for plan in self._failed if plan in last.outcomes] if last else []
+        failures = last.wrong if last and last_failed else []
         self._cells = CellRunner(
             file=file,
             loaded=loaded,
@@ -116,7 +124,7 @@ class BatteryStrategy:
         self._search = Search(self.journal, self._cells, rules)
         self._campaign.share = self._share
         runner.on_prepared = self._steer
-        if last and self._failed and not (only or resume):
+        if last and self._repeats and not (only or resume):
             self._adapt_as(last)
         if self.journal.record.side_by_side:
             runner.allow_sharing(loaded)
@@ -164,7 +172,7 @@ class BatteryStrategy:
         """When the first fault of a shared run comes at the latest. Episodes' standard has got the program going."""
         if not self._loaded.pipeline.expectation.episodes:
             return inf
-        return _REPEAT_AT_S if self._failed else CALM_S
+        return _REPEAT_AT_S if self._repeats else CALM_S
 
     @property
     def _may_open(self) -> bool:
@@ -178,7 +186,7 @@ class BatteryStrategy:
             first_run = opening.Opening(campaign=self._campaign, search=self._search, no_faults=self._plans[NO_FAULTS])
             first_run.decide(groups[0])
             self.journal.record.side_by_side = self._campaign.runner.may_share(self._loaded)
-        elif self._failed and not self.journal.record.runs:
+        elif self._repeats and not self.journal.record.runs:
             self._repeat(groups[0])
         else:
             self._search.decide(groups)
@@ -217,16 +225,31 @@ class BatteryStrategy:
                 reasons[fault] = "a later run has it with keys that fit the application"
         return reasons
 
+    def _succeed(self, last: CampaignRecord) -> None:
+        """Note which plans of the last battery are repeated, and with which seeds."""
+        record = self.journal.record
+        record.repeats = self._repeats
+        if record.seed == last.seed:
+            record.seeds = dict(last.seeds)
+        for plan, outcome in last.outcomes.items():
+            if plan in self._repeats:
+                self.journal.know([Outcome(case=plan)])
+            elif outcome.status == "skipped":
+                self.journal.know([outcome])
+            else:
+                self.journal.know(
+                    [Outcome(case=plan, status="skipped", skipped_by="--last-failed", says=[_NOT_FAILED])]
+                )
+
     def _adapt_as(self, last: CampaignRecord) -> None:
         """Give the failed plans the form that they had in the last battery."""
         record = self.journal.record
         record.habits = last.habits
         record.side_by_side = last.side_by_side
-        self.journal.know(Outcome(case=plan) for plan in self._failed if plan not in record.outcomes)
         self._adapt()
-        if gone := [plan for plan in self._failed if plan not in self._plans or not self.journal.is_open(plan)]:
+        if gone := [plan for plan in self._repeats if plan not in self._plans or not self.journal.is_open(plan)]:
             raise BadInput(
-                f"--last-failed: {gone[0]} has failed, and no longer fits the description; allowed: a battery without "
+                f"--last-failed: the plan {gone[0]} no longer fits the description; allowed: a battery without "
                 "--last-failed"
             )
 
@@ -234,8 +257,7 @@ class BatteryStrategy:
         """Take further plans, and return the files of those that can be run."""
         loaded, paths = self._loaded, {}
         for case in cases:
-            if self._failed and case.id not in self._failed:
-                self._skips(case, "--last-failed", "it is not among the plans that failed in the last battery")
+            if self._repeats and case.id not in self._repeats:
                 continue
             if not self._only and (
                 self._skips(case, "the description", plans.exclusion(case, loaded))
@@ -244,7 +266,9 @@ class BatteryStrategy:
                 continue
             scenario = on_release(self._description.under(case), loaded.cluster.version)
             if self._only or not self._skips(case, "the description", preflight.further_inputs(scenario)):
-                self._jobs[case.id], self._plans[case.id] = (scenario, self.journal.record.seed + len(self._jobs)), case
+                seed = self.journal.record.seeds.setdefault(case.id, self.journal.record.seed + len(self._jobs))
+                self._jobs[case.id] = scenario, seed
+                self._plans[case.id] = case
                 self.journal.know([Outcome(case=case.id)])
                 self.journal.record.does[case.id] = case.does
                 paths[case.id] = self._description.write(case, self.journal.folder)
@@ -302,7 +326,7 @@ class BatteryStrategy:
 
     def _runs_at_a_time(self) -> int:
         need = sharing.need(self._loaded, 0)
-        if self._search.disturbed or need == "machine":
+        if self._search.disturbed or self._repeats or need == "machine":
             return 1
         on_lanes = len(WORKER_LANES) // self._loaded.workload.workers
         jobs = min(self._cells.jobs, on_lanes if need == "lanes" else sharing.clusters_max(self._cells.jobs))
