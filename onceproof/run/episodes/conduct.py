@@ -31,7 +31,7 @@ from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import Finished, OddRecordsSent
 from onceproof.run import rest
-from onceproof.run.episodes import outputs
+from onceproof.run.episodes import outputs, pending
 from onceproof.run.episodes.backdrop import Backdrop
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
 from onceproof.run.episodes.mirrors import Mirrors
@@ -253,7 +253,7 @@ class EpisodeConduct:
         if self._context.plan.scenario.episodes.invariants:
             evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
         self._mirrors.store(look, self._folder / evidence.OF_RUN, redaction.text)
-        found = self._outcome(sent, effects)
+        found = self._outcome(sent, effects, pending.after_crash(self._context, self._folder, sent))
         self.needs_control = self._without_vouched(found, sent).needs_control and not self.promises.independent
 
     def _without_vouched(self, found: Outcome, sent: Sequence[Copy]) -> Outcome:
@@ -363,10 +363,12 @@ class EpisodeConduct:
     def _effects(self, look: Look, sent: Collection[Copy]) -> Effects:
         return self._reader.read(self._backdrop.remove(look), self._episodes(sent))
 
-    def _outcome(self, sent: list[Copy], effects: Effects) -> Outcome:
+    def _outcome(self, sent: list[Copy], effects: Effects, unprocessed: Collection[int] = ()) -> Outcome:
         assert self._standard is not None
         odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
-        return outcome.of_run(self._standard, self.promises, sent, effects, odd_records=odd_records)
+        return outcome.of_run(
+            self._standard, self.promises, sent, effects, unprocessed=unprocessed, odd_records=odd_records
+        )
 
 
 def _count_around(of_load: Sequence[Copy], moment: float) -> tuple[int, int]:
