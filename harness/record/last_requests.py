@@ -84,7 +84,7 @@ class LastRequests:
         last = self._last.get(worker)
         if last is None:
             return "it has sent no request to join a group, produce or commit"
-        return f"its last request, {apis.NAMES[last.api]} {now - last.at:.0f} s ago, {last.answer}"
+        return f"its last request, {apis.NAMES[last.api]} {max(0.0, now - last.at):.0f} s ago, {last.answer}"
 
     def awaited(self, worker: int, now: float) -> str:
         """Return what a stalled worker waits for or has not sent, in words, and then its last request."""

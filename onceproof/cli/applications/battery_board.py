@@ -39,6 +39,7 @@ _OF_PHASES = {
     "report": "the report is being written",
 }
 _LONG_PHASE_S = 15.0
+_WAIT_ROWS_MAX = 3  # the log has the whole line
 _OTHER_LINES = 6  # of the terminal, which the plans leave free
 
 
@@ -52,6 +53,7 @@ class Board(Progress):
         self._has_logged = False
         self._writing = threading.Lock()
         self._wait = ""
+        self._began_at: dict[str, float] = {}  # the last time of each phase
         self._live = Live(console=console, get_renderable=self._render, refresh_per_second=2, transient=True)
 
     def log(self, line: str) -> None:
@@ -91,13 +93,22 @@ class Board(Progress):
         self.log(line)
 
     def _show_phase(self, name: str) -> None:
+        self._began_at[name] = time.monotonic()
         self.say(name)
         self._live.start()
 
+    @property
+    def _left_of_control_s(self) -> float:
+        """A control run takes about as long as the load of the run that it follows."""
+        if self._phase != "control" or not {"work", "heal"} <= self._began_at.keys():
+            return 0.0
+        load_s = self._began_at["heal"] - self._began_at["work"]
+        return max(0.0, self._phase_started + load_s - time.monotonic())
+
     def _render(self) -> Group:
         doing = _OF_PHASES.get(self._phase, "the run has ended")
-        status = Text(f"about {duration(self._course.left_s)} left; {doing}")
-        waits = [Text(shown(self._wait), style="dim")] if self._wait else []
+        status = Text(f"about {duration(self._course.left_s + self._left_of_control_s)} left; {doing}")
+        waits = [Text(shown(self._wait)[: _WAIT_ROWS_MAX * self._console.width], style="dim")] if self._wait else []
         return Group(*_rows(self._course.states, self._console.height - _OTHER_LINES), status, *waits)
 
 
