@@ -63,10 +63,12 @@ class Course:
         """The state of each plan that is not skipped. One that is `tried` waits for the verdict of its run."""
         states: dict[str, State] = {}
         for plan, outcome in self._record.outcomes.copy().items():
-            if outcome.status == "open" and self._form(plan):
-                states[plan] = "tried" if plan in self._ended else "running" if plan in self._begun else "waiting"
-            elif outcome.status not in ("open", "skipped"):
+            if outcome.status == "skipped":
+                continue
+            if outcome.status != "open":
                 states[plan] = outcome.status
+            elif self._form(plan):
+                states[plan] = "tried" if plan in self._ended else "running" if plan in self._begun else "waiting"
         return states
 
     @property
