@@ -35,7 +35,7 @@ from onceproof.run.episodes.conduct import EpisodeConduct
 CALM_S = 2.0  # before the first fault
 _LOOK_EVERY_S = 0.5
 _FREE_LOOKS_S = 1.5
-_SHARE_OF_LOOKS = 0.02  # of the time of the load, beyond the free ones; each look reads all effects so far
+_SHARE_OF_LOOKS = 0.06  # of the time of the load, beyond the free ones; each look reads all effects so far
 _ENDING_S = 3.0  # that the tail of the load and the wait for a lag of 0 take at least
 _MARGIN_S = 30.0
 _CONTROL_START_S = 15.0
