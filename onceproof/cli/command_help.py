@@ -13,7 +13,7 @@ The headings name their options, since several commands get the same options fro
 import argparse
 import textwrap
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 OTHERS = "other options"
@@ -26,11 +26,12 @@ class CommandHelp:
     - `does`: a few sentences.
     - `examples`: what an example does, and its command. A long command has a backslash and a line break, as in a shell.
     - `headings`: a heading, and its options with spaces between them. A positional argument is named by its `dest`.
+      Without headings, the usage and the options are laid out by argparse.
     """
 
     does: str
     examples: Mapping[str, str]
-    headings: Mapping[str, str]
+    headings: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def script(self) -> str:
@@ -46,8 +47,15 @@ class CommandHelp:
 
     def text(self, parser: argparse.ArgumentParser) -> str:
         """Return the help of the command's parser."""
-        opening, options = parser._get_formatter(), parser._get_formatter()
+        opening = parser._get_formatter()
         opening.add_text(self.does)
+        examples = f"examples:\n{textwrap.indent(self.script, '  ')}\n"  # not wrapped, so that they can be copied
+        options = self._grouped_options(parser) if self.headings else argparse.ArgumentParser.format_help(parser)
+        return "\n".join((opening.format_help(), examples, options))
+
+    def _grouped_options(self, parser: argparse.ArgumentParser) -> str:
+        """Return the usage, and the options under their headings."""
+        options = parser._get_formatter()
         # The options are listed below, so the usage has only the positional arguments.
         positional = [each for each in parser._actions if not each.option_strings]
         usage = type(options)(prog=f"{parser.prog} [options]")
@@ -57,8 +65,7 @@ class CommandHelp:
             options.add_arguments(actions)
             options.end_section()
         options.add_text(parser.epilog)
-        examples = f"examples:\n{textwrap.indent(self.script, '  ')}\n"  # not wrapped, so that they can be copied
-        return "\n".join((opening.format_help(), examples, usage.format_help(), options.format_help()))
+        return "\n".join((usage.format_help(), options.format_help()))
 
 
 class CommandParser(argparse.ArgumentParser):

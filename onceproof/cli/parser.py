@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 from onceproof.cli import commands, groups, values
 from onceproof.cli.applications import app, battery, check, explore, init, lint, run
-from onceproof.cli.command_help import CommandParser
+from onceproof.cli.command_help import CommandHelp, CommandParser
 from onceproof.cli.commands import BAD_INPUT
 from onceproof.cli.examine import audit, clusters, ledger, reconcile, watch
 from onceproof.cli.install import completion, spark
@@ -24,6 +24,41 @@ _WRITING = ("run", "battery", "explore", "check", "lint", "replay", "shrink", "m
 _STATUSES = (
     "Exit status: 0 as expected, 1 not as expected, 2 bad input, 3 onceproof itself failed, 130 interrupted by "
     "Ctrl-C (143 by SIGTERM, 129 by SIGHUP)."
+)
+_REPORT_HELP = CommandHelp(
+    does="Write the report of a run again, and keep its verdict. This is another spelling of `onceproof verify "
+    "--report-only`.",
+    examples={
+        "Write the report of the latest run": "onceproof report runs/latest",
+    },
+)
+_IMAGES_HELP = CommandHelp(
+    does="Build the Docker images of a Kafka release. This is another spelling of `onceproof setup --images`.",
+    examples={
+        "Build the images of one release": "onceproof images 4.1.2",
+    },
+)
+_SETUP_HELP = CommandHelp(
+    does="Install what a run needs and this machine lacks, such as Java, Kafka's jars and Toxiproxy. As root on "
+    "Debian or Ubuntu, it also installs and starts Docker, unless you give `--runtime local`.",
+    examples={
+        "Show what would be installed": "onceproof setup --dry-run",
+        "Prepare runs without Docker": "onceproof setup --runtime local",
+    },
+)
+_DOCTOR_HELP = CommandHelp(
+    does="Check whether this machine has what a run needs, and say how to get what is missing.",
+    examples={
+        "Find out why a run does not start": "onceproof doctor",
+    },
+)
+_CLEAN_HELP = CommandHelp(
+    does="Remove the clusters and files that interrupted runs or --keep have left behind. You can do this while "
+    "another test runs.",
+    examples={
+        "Remove what earlier runs have left": "onceproof clean",
+        "Show what a complete removal would delete": "onceproof clean --all --dry-run",
+    },
 )
 
 
@@ -52,14 +87,14 @@ class _MainParser(_Parser):
 
 
 def _add_report(subcommands: Any) -> None:
-    report = subcommands.add_parser("report", help="write a run's report again")
+    report = subcommands.add_parser("report", help="write a run's report again", command_help=_REPORT_HELP)
     report.add_argument("run", type=Path, help="a run's folder")
     report.set_defaults(command=commands.report)
 
 
 def _add_images(subcommands: Any) -> None:
-    images = subcommands.add_parser("images", help="build the images of a Kafka release")
-    images.add_argument("version", nargs="?", default=DEFAULT_KAFKA)
+    images = subcommands.add_parser("images", help="build the images of a Kafka release", command_help=_IMAGES_HELP)
+    images.add_argument("version", nargs="?", default=DEFAULT_KAFKA, help="a Kafka release (default: %(default)s)")
     images.set_defaults(command=commands.images)
 
 
@@ -101,7 +136,7 @@ def parser() -> argparse.ArgumentParser:
 
     for add in _COMMANDS:
         add(subcommands)
-    setup = subcommands.add_parser("setup", help="install what a run needs")
+    setup = subcommands.add_parser("setup", help="install what a run needs", command_help=_SETUP_HELP)
     setup.add_argument(
         "--dry-run", action="store_true", help="show what is installed and what would be installed; change nothing"
     )
@@ -128,9 +163,11 @@ def parser() -> argparse.ArgumentParser:
     )
     only.add_argument("--completion", choices=completion.SHELLS, help="only print a script that completes commands")
     setup.set_defaults(command=partial(_setup, parser))
-    doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it")
+    doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it", command_help=_DOCTOR_HELP)
     doctor.set_defaults(command=commands.doctor)
-    clean = subcommands.add_parser("clean", help="remove the clusters and files left by interrupted runs or by --keep")
+    clean = subcommands.add_parser(
+        "clean", help="remove the clusters and files left by interrupted runs or by --keep", command_help=_CLEAN_HELP
+    )
     clean.add_argument(
         "--all", action="store_true", help="also remove images, the cache, and what `onceproof setup` installed"
     )

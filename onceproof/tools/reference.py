@@ -304,7 +304,7 @@ def _commands() -> Iterator[str]:
     yield _table(("task", "commands"), [(task, ", ".join(each)) for task, each in links.items()])
     for choice in (each for task in tasks.values() for each in task):
         yield f"## `onceproof {choice.dest}`"
-        yield from _command(commands.choices[choice.dest], choice.help or "")
+        yield from _command(commands.choices[choice.dest])
     old = [(f"`{'app check' if name == 'app' else name}`", f"`{new}`") for name, new in groups.REPLACED.items()]
     yield f"## Other spellings\n\n{_table(('also works', 'in place of'), old)}"
     recorder: Any = _PytestOptions()
@@ -313,26 +313,23 @@ def _commands() -> Iterator[str]:
     yield _first("after_commands")
 
 
-def _command(parser: CommandParser, summary: str) -> Iterator[str]:
-    """What a command does, and its options, or its own commands with theirs."""
-    if told := parser.command_help:
-        yield f"{re.sub(r'--[a-z-]+', _as_code, told.does)}\n\n```bash\n{told.script}\n```"
-        for heading, actions in told.by_heading(parser).items():
-            if table := _arguments(actions):
-                yield f"**{_clean(re.sub(r'--[a-z-]+', _as_code, heading))}**\n\n{table}"
-        return
-    yield f"{_clean(summary)}."
-    nested = [each for each in parser._actions if isinstance(each, argparse._SubParsersAction)]
-    if not nested:
+def _command(parser: CommandParser) -> Iterator[str]:
+    """What a command does, its examples and its options."""
+    told = parser.command_help
+    if told is None:
+        raise ValueError(f"{parser.prog} has no CommandHelp")
+    yield f"{_options_as_code(told.does)}\n\n```bash\n{told.script}\n```"
+    if not told.headings:
         yield _options(parser)
-    for action in nested:
-        for each in action._choices_actions:
-            yield f"### `{parser.prog} {each.dest}`\n\n{_clean(each.help or '')}."
-            yield _options(action.choices[each.dest])
+        return
+    for heading, actions in told.by_heading(parser).items():
+        if table := _arguments(actions):
+            yield f"**{_clean(_options_as_code(heading))}**\n\n{table}"
 
 
-def _as_code(found: re.Match[str]) -> str:
-    return f"`{found[0]}`"
+def _options_as_code(text: str) -> str:
+    """Put each option in backticks, unless it is part of a code span already."""
+    return re.sub(r"(`[^`]*`)|--[a-z-]+", lambda found: found[1] or f"`{found[0]}`", text)
 
 
 class _PytestOptions:

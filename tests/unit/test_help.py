@@ -43,28 +43,43 @@ def test_a_command_without_a_task_is_not_hidden():
 @pytest.mark.parametrize(("command", "shown"), [("soak", "--seed"), ("app", "check"), ("app check", "--kafka")])
 def test_a_command_has_a_help_of_its_own(capsys, command, shown):
     text = printed(capsys, *command.split())
-    assert text.startswith(f"usage: onceproof {command} ") and re.search(rf"^ +{shown} ", text, re.MULTILINE)
+    assert f"\nusage: onceproof {command} " in text and re.search(rf"^ +{shown} ", text, re.MULTILINE)
 
 
-WITH_EXAMPLES = {name: each for name, each in subcommands(parser()).choices.items() if each.command_help}
+def commands_below(of):
+    """Yield each command and subcommand as (the words after `onceproof`, its parser)."""
+    for action in of._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for command in action.choices.values():
+                yield command.prog.removeprefix("onceproof "), command
+                yield from commands_below(command)
 
 
-def test_the_commands_that_users_begin_with_have_examples():
-    assert WITH_EXAMPLES.keys() >= {"check", "battery", "run", "reconcile", "watch"}
+COMMANDS = dict(commands_below(parser()))
+WITH_HEADINGS = {name: each for name, each in COMMANDS.items() if each.command_help and each.command_help.headings}
 
 
-@pytest.mark.parametrize("name", WITH_EXAMPLES)
-def test_a_help_begins_with_what_the_command_does_and_two_examples_that_parse(capsys, monkeypatch, name):
+def test_the_commands_that_users_begin_with_group_their_options():
+    assert WITH_HEADINGS.keys() >= {"init", "check", "battery", "run", "reconcile", "watch"}
+
+
+def test_the_help_of_battery_explains_a_plan_once(capsys):
+    assert " ".join(printed(capsys, "battery").split()).lower().count("a named set of faults") == 1
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_every_help_begins_with_what_the_command_does_and_examples_that_parse(capsys, monkeypatch, name):
     monkeypatch.setenv("COLUMNS", "80")
-    does, _, rest = printed(capsys, name).partition("\n\nexamples:\n")
+    does, _, rest = printed(capsys, *name.split()).partition("\n\nexamples:\n")
     assert re.fullmatch(r"[A-Z].*\.", " ".join(does.split()))
     script = rest.partition(f"\nusage: onceproof {name} ")[0]
     assert max(map(len, script.splitlines())) <= 80
     examples = [
         words for line in script.replace("\\\n", "").splitlines() if (words := shlex.split(line, comments=True))
     ]
-    assert [words[:2] for words in examples] == [["onceproof", name]] * 2
+    assert examples
     for words in examples:
+        assert f"{' '.join(words)} ".startswith(f"onceproof {name} ")
         options = parse(words[1:])
         assert {word for word in takewhile("--".__ne__, words) if word.startswith("--")} <= set(
             options.parser._option_string_actions
@@ -73,9 +88,9 @@ def test_a_help_begins_with_what_the_command_does_and_two_examples_that_parse(ca
             assert scenarios.find_one(named).is_file()
 
 
-@pytest.mark.parametrize("name", WITH_EXAMPLES)
+@pytest.mark.parametrize("name", WITH_HEADINGS)
 def test_every_option_stands_once_under_a_heading(capsys, name):
-    command = WITH_EXAMPLES[name]
+    command = WITH_HEADINGS[name]
     assert [each.dest for each in command.command_help.by_heading(command)[command_help.OTHERS]] == ["help"]
     listed = re.findall(r"^  (?:-\w, )?(--[\w-]+)", printed(capsys, name).partition("\nusage: ")[2], re.MULTILINE)
     shown = [each for each in command._actions if each.option_strings and each.help != argparse.SUPPRESS]
@@ -90,7 +105,9 @@ def test_an_option_without_a_heading_is_not_hidden():
 
 def test_the_reference_has_the_examples_and_the_options_of_each_command():
     page = reference.pages()["commands.md"]
-    for name, command in WITH_EXAMPLES.items():
+    for name, command in COMMANDS.items():
+        if name.split()[0] in groups.REPLACED:
+            continue
         section = page.partition(f"\n## `onceproof {name}`\n")[2].partition("\n## ")[0]
         assert f"```bash\n{command.command_help.script}\n```" in section
         shown = [each for each in command._actions if each.help != argparse.SUPPRESS and each.dest != "help"]

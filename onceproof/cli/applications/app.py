@@ -11,6 +11,7 @@ from typing import Any
 
 from onceproof.cli import commands, values
 from onceproof.cli.applications import smoke_run
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.examine import clusters
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record.results import Results
@@ -20,6 +21,20 @@ _MISSING = {
     '"key", …',
     1: 'for level 2, add a table [model] with what is right: sql = "SELECT number, … FROM inputs"',
 }
+_APP_HELP = CommandHelp(
+    does="Check an application without faults. The only subcommand is `check`, which is another spelling of "
+    "`onceproof check --run`.",
+    examples={
+        "Run the application once without faults": "onceproof app check app.toml",
+    },
+)
+_CHECK_HELP = CommandHelp(
+    does="Run an application once without faults, and say which kinds of error, such as lost records, a test of it "
+    "can detect. This is another spelling of `onceproof check --run`.",
+    examples={
+        "Check the application on another release of Kafka": "onceproof app check app.toml --kafka 4.1.x",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
@@ -28,12 +43,14 @@ def add(subcommands: Any) -> None:
         "app",
         help="`app check`: run an application once without faults, and say which kinds of error, such as lost records, "
         "a test of it can detect",
+        command_help=_APP_HELP,
     )
     what = app.add_subparsers(required=True, metavar="COMMAND")
     check = what.add_parser(
         "check",
         help="run an application without faults, and say which kinds of error, such as lost records, a test of it can "
         "detect",
+        command_help=_CHECK_HELP,
     )
     check.add_argument("scenario", type=Path, help="a TOML file with an [app] table")
     smoke_run.add_options(check, quiet="print the result only")

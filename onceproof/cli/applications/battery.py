@@ -21,8 +21,8 @@ from onceproof.harness.base.errors import BadInput
 _RUNS = Path("runs/battery")
 _HELP = CommandHelp(
     does="Run an application under each fault that an expert would try, and say which faults made it lose or repeat "
-    "records. A plan is a named set of faults with their timing. The exit status is 0 only if every plan that "
-    "was tried passed.",
+    "records. A plan is a named set of faults with their timing, such as `kill-worker`. The exit status is 0 only "
+    "if every plan that was tried passed.",
     examples={
         "Try the quick plans, and stop after a run with a finding": "onceproof battery app.toml --quick",
         "After a fix, repeat the plans that failed": "onceproof battery app.toml --last-failed --keep",

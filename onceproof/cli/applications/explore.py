@@ -13,14 +13,27 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import campaigns, commands, scenarios, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.model.scenarios import scenario
 
 _MINUTES_MIN, _MINUTES_MAX = 1, 10_000
+_HELP = CommandHelp(
+    does="Test an application's error handling. Each case is one Kafka request with one fault, such as an error "
+    "response or a kill of the process that sent it.",
+    examples={
+        "Try every case": "onceproof explore app.toml",
+        "Try only the faults at EndTxn, and stop at the first finding": (
+            "onceproof explore app.toml --only EndTxn --first"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    explore = subcommands.add_parser("explore", help="test an application against each error that a broker may return")
+    explore = subcommands.add_parser(
+        "explore", help="test an application against each error that a broker may return", command_help=_HELP
+    )
     explore.add_argument("scenario", type=Path, help="the description of an application (a TOML file without faults)")
     patterns: dict[str, Any] = {"action": "append", "default": [], "metavar": "PATTERN"}
     explore.add_argument(

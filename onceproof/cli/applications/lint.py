@@ -11,9 +11,17 @@ from typing import Any
 
 from onceproof.cli import commands
 from onceproof.cli.applications import smoke_run
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.record.results import Results
 
 _FAILED = ("stalled", "unplanned-failure", "interrupted", "workload-error", "harness-error")
+_HELP = CommandHelp(
+    does="Run an application once without faults, and warn of Kafka requests that could lose or duplicate records "
+    "after a failure. `onceproof check --run` gives these warnings too.",
+    examples={
+        "Check the requests of an application": "onceproof lint app.toml",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
@@ -22,6 +30,7 @@ def add(subcommands: Any) -> None:
         "lint",
         help="run an application once without faults, and warn of Kafka requests that could lose or duplicate records "
         "after a failure",
+        command_help=_HELP,
     )
     lint.add_argument("scenario", type=Path, help="a TOML file, or a name that `onceproof list` shows")
     smoke_run.add_options(lint, quiet="print the lints only")

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, terminal, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.examine import clusters
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
@@ -24,11 +25,23 @@ if TYPE_CHECKING:
     from onceproof.verifiers.audit.audit import Audit
 
 _IDS_SHOWN = 50
+_HELP = CommandHelp(
+    does="Check the transactions in a running cluster, or in copies of its log directories. An audit finds hung and "
+    "torn transactions, and replicas that differ. It writes nothing to the cluster.",
+    examples={
+        "Audit the last twelve hours of a running cluster": "onceproof audit --bootstrap kafka-1:9093 --since 12h",
+        "Audit log directories that were copied while all brokers were stopped": (
+            "onceproof audit backup/broker1 backup/broker2 backup/broker3 --stopped"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    audit = subcommands.add_parser("audit", help="check the transactions in a running cluster or in copies of its logs")
+    audit = subcommands.add_parser(
+        "audit", help="check the transactions in a running cluster or in copies of its logs", command_help=_HELP
+    )
     audit.add_argument(
         "paths", type=Path, nargs="*", metavar="PATH", help="a broker's log directory, or a folder of them"
     )

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.examine import reconciled
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.text import counted
@@ -34,12 +35,32 @@ if TYPE_CHECKING:
 
 _SHOWN, _ATTEMPTS, _COMMENT_MAX = 20, 5, 2_000
 _PLACE = ["topic", "partition", "offset"]
+_LEDGER_HELP = CommandHelp(
+    does="List the unresolved items, such as lost inputs, that `reconcile --state` or `watch` has recorded. This "
+    "needs no cluster, and `watch` can keep running.",
+    examples={
+        "List the unresolved items": "onceproof ledger billing.state",
+        "Export the lost inputs, so that you can send them again": (
+            "onceproof ledger billing.state --export lost.parquet"
+        ),
+    },
+)
+_ACKNOWLEDGE_HELP = CommandHelp(
+    does="Mark unresolved items of `reconcile --state` or `watch` as handled, and record why. Without an option that "
+    "selects items, this applies to all of them.",
+    examples={
+        "Close all duplicates": "onceproof acknowledge billing.state --class duplicate --comment 'refunded'",
+        "Close the items of one id": "onceproof acknowledge billing.state --id A-1001 --comment 'sent again'",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
     parser = subcommands.add_parser(
-        "ledger", help="list the unresolved items (such as lost inputs) that reconcile or watch has recorded"
+        "ledger",
+        help="list the unresolved items (such as lost inputs) that reconcile or watch has recorded",
+        command_help=_LEDGER_HELP,
     )
     parser.add_argument("state", type=Path, help="the folder in which `reconcile --state` or `watch` keeps its state")
     parser.add_argument(
@@ -48,7 +69,9 @@ def add(subcommands: Any) -> None:
     machine.add_json(parser, "all open items")
     parser.set_defaults(command=ledger)
     parser = subcommands.add_parser(
-        "acknowledge", help="mark unresolved items of reconcile or watch as handled, with a comment"
+        "acknowledge",
+        help="mark unresolved items of reconcile or watch as handled, with a comment",
+        command_help=_ACKNOWLEDGE_HELP,
     )
     parser.add_argument("state", type=Path, help="the folder in which `reconcile --state` or `watch` keeps its state")
     parser.add_argument("--comment", required=True, metavar="TEXT", help="why these items need no further action")

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base import paths
 
 SHELLS = ("bash", "zsh", "fish")
@@ -37,11 +38,20 @@ function _onceproof_scenario_file
   __fish_complete_path (commandline -ct)
 end""",
 }
+_HELP = CommandHelp(
+    does="Print a script with which your shell completes commands, options and scenario names. This is another "
+    "spelling of `onceproof setup --completion`.",
+    examples={
+        "Print the script for bash": "onceproof completion bash",
+    },
+)
 
 
 def add(subcommands: Any, parser: argparse.ArgumentParser) -> None:
     """Add the command to the parser of the command line, from which it makes the script."""
-    completion = subcommands.add_parser("completion", help="print a script that completes commands in a shell")
+    completion = subcommands.add_parser(
+        "completion", help="print a script that completes commands in a shell", command_help=_HELP
+    )
     completion.add_argument("shell", choices=SHELLS, help="the shell: bash, zsh or fish")
     completion.set_defaults(command=partial(run, parser))
 

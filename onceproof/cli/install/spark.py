@@ -5,11 +5,23 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, values
+from onceproof.cli.command_help import CommandHelp
+
+_HELP = CommandHelp(
+    does="Start or stop a standalone Spark cluster in containers. To judge runs there, give the URL of its master to "
+    "another command as --spark-master.",
+    examples={
+        "Start two workers that can read the folder of the runs": "onceproof spark up --workers 2 --share runs",
+        "Remove the cluster": "onceproof spark down",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    spark = subcommands.add_parser("spark", help="start or stop a Spark cluster in containers, for --spark-master")
+    spark = subcommands.add_parser(
+        "spark", help="start or stop a Spark cluster in containers, for --spark-master", command_help=_HELP
+    )
     spark.add_argument(
         "action",
         choices=["up", "down"],

@@ -5,13 +5,27 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
+
+_HELP = CommandHelp(
+    does="Write one report on the runs in a folder, such as those of a battery, a matrix or a soak. The report "
+    "explains each finding, in Markdown and in HTML.",
+    examples={
+        "Write the report beside the runs": "onceproof analysis runs/battery",
+        "Choose its title and its folder": (
+            "onceproof analysis runs/battery --title 'Shop under faults' --output report"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     analysis = subcommands.add_parser(
-        "analysis", help="write one report on a series of runs, such as those of `battery`, `matrix` or `soak`"
+        "analysis",
+        help="write one report on a series of runs, such as those of `battery`, `matrix` or `soak`",
+        command_help=_HELP,
     )
     analysis.add_argument("folder", type=Path, help="the folder of the runs")
     analysis.add_argument(

@@ -9,14 +9,32 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
 
 _PORT = 8765
+_SERVE_HELP = CommandHelp(
+    does="Start a web server in which you can browse, trace and compare the runs of a folder. By default, only this "
+    "machine can reach it.",
+    examples={
+        "Show the folder `runs` at http://127.0.0.1:8765": "onceproof serve",
+        "Show the runs of a battery on a free port": "onceproof serve runs/battery --port 0",
+    },
+)
+_DIFF_HELP = CommandHelp(
+    does="Show how two runs differ in their settings, versions, counts and verdicts. The exit status is 1 if the "
+    "verdicts differ.",
+    examples={
+        "Compare a run that you saved with the latest one": "onceproof diff before-fix runs/latest",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
-    serve = subcommands.add_parser("serve", help="show the runs of a folder in a browser on this machine")
+    serve = subcommands.add_parser(
+        "serve", help="show the runs of a folder in a browser on this machine", command_help=_SERVE_HELP
+    )
     serve.add_argument("folder", type=Path, nargs="?", default=Path("runs"), help="the folder (default: runs)")
     serve.add_argument(
         "--port",
@@ -32,7 +50,7 @@ def add(subcommands: Any) -> None:
         help="allow an address that other machines can reach; anyone who reaches it can read all runs",
     )
     serve.set_defaults(command=serve_command)
-    diff = subcommands.add_parser("diff", help="compare two runs")
+    diff = subcommands.add_parser("diff", help="compare two runs", command_help=_DIFF_HELP)
     diff.add_argument("before", type=Path, help="a run's folder")
     diff.add_argument("after", type=Path, help="another run's folder")
     diff.add_argument(

@@ -9,18 +9,37 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, scenarios, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.model.scenarios import scenario
 
 if TYPE_CHECKING:
     from onceproof.suite.execution.runner import Runner
+_REPLAY_HELP = CommandHelp(
+    does="Repeat a failed run with the same faults, and say how often it fails again. The exit status is 1 if it "
+    "never does.",
+    examples={
+        "Repeat the latest run": "onceproof replay runs/latest",
+        "Supply the secrets that the run's folder does not store": "onceproof replay runs/latest --scenario app.toml",
+    },
+)
+_SHRINK_HELP = CommandHelp(
+    does="Find the fewest faults that reproduce a failed run, and write them as a scenario that you can run.",
+    examples={
+        "Search for at most half an hour": "onceproof shrink runs/latest --minutes 30 --output shrunk.toml",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
     replay = subcommands.add_parser(
-        "replay", help="repeat a failed run with the same faults, and say how often it fails again"
+        "replay",
+        help="repeat a failed run with the same faults, and say how often it fails again",
+        command_help=_REPLAY_HELP,
     )
-    shrink = subcommands.add_parser("shrink", help="find the fewest faults that reproduce a failed run")
+    shrink = subcommands.add_parser(
+        "shrink", help="find the fewest faults that reproduce a failed run", command_help=_SHRINK_HELP
+    )
     for each in (replay, shrink):
         each.add_argument("run", type=Path, help="the folder of a run that has a finding")
         each.add_argument(

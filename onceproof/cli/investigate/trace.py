@@ -8,16 +8,29 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, values
+from onceproof.cli.command_help import CommandHelp
 
 if TYPE_CHECKING:
     from onceproof.report.trace import Story
 
 _PLACE = r"([A-Za-z0-9._-]{1,249})/([0-9]{1,6}):([0-9]{1,18})"
+_HELP = CommandHelp(
+    does="Show, in the order of time, what happened to one record or to the transactions of one producer in a run. "
+    "This needs only the run's folder.",
+    examples={
+        "Follow an input that a finding names": "onceproof trace runs/latest --input 1358",
+        "Follow the output at offset 106 of partition 0 of the topic `copies`": (
+            "onceproof trace runs/latest --output copies/0:106"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    trace = subcommands.add_parser("trace", help="show what happened to one record or transaction in a run")
+    trace = subcommands.add_parser(
+        "trace", help="show what happened to one record or transaction in a run", command_help=_HELP
+    )
     trace.add_argument("run", type=Path, help="a run's folder")
     what = trace.add_mutually_exclusive_group(required=True)
     what.add_argument(

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.examine import audit, reconciled
 from onceproof.cli.investigate import known_bugs
 from onceproof.harness.base.errors import BadInput
@@ -18,12 +19,20 @@ if TYPE_CHECKING:
     from onceproof.verifiers.spark.storage import Storage
 
 _WRITTEN = ("results.json", "report.html", "manifest.json", "examination.json")
+_HELP = CommandHelp(
+    does="Judge the folder of a run, an audit or a reconciliation again, and rewrite its results and its report. This "
+    "needs no cluster.",
+    examples={
+        "Judge the latest run again": "onceproof verify runs/latest",
+        "Also apply a check that you wrote": "onceproof verify runs/latest --check chaos/checks.py:SEQUENCES",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     verify = subcommands.add_parser(
-        "verify", help="judge the folder of a run, audit or reconciliation again, without a cluster"
+        "verify", help="judge the folder of a run, audit or reconciliation again, without a cluster", command_help=_HELP
     )
     verify.add_argument("run", type=values.place, help="the folder or its URI, such as s3a://bucket/runs/copy-1")
     values.add_spark_master(verify, "that judges")

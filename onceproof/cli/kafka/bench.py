@@ -6,17 +6,30 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
 _CLAIMS = ["throughput", "cost", "isolation", "scope"]
 _READERS = ["kafka", "source", "full", "ledger", "plain"]
 _CODECS = ["none", "gzip", "lz4", "snappy", "zstd"]
+_HELP = CommandHelp(
+    does="Measure the speed of onceproof beside other tools, or the cost of Kafka's transactions. A benchmark that "
+    "has targets prints them beside its figures.",
+    examples={
+        "Time a verdict beside Kafka's ConsumerPerformance": "onceproof bench verify --sizes 100 --readers kafka,full",
+        "Measure how the commit interval affects throughput": (
+            "onceproof bench transactions --claims throughput --rounds 6"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    bench = subcommands.add_parser("bench", help="measure the speed of onceproof, or the cost of Kafka's transactions")
+    bench = subcommands.add_parser(
+        "bench", help="measure the speed of onceproof, or the cost of Kafka's transactions", command_help=_HELP
+    )
     bench.add_argument("what", choices=list(_BENCHMARKS), help="the benchmark to run")
     bench.add_argument(
         "--records",

@@ -14,15 +14,30 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands
+from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
 
 Row = Mapping[str, str]
+_LIST_HELP = CommandHelp(
+    does="List the scenarios, workloads, faults, checks, stores and systems that you can use. With --runs, list the "
+    "runs of a folder instead.",
+    examples={
+        "List the entries that contain a word": "onceproof list zombie",
+        "List the runs in the folder `runs`, with their verdicts": "onceproof list --runs",
+    },
+)
+_RUNS_HELP = CommandHelp(
+    does="List the runs of a folder with their verdicts. This is another spelling of `onceproof list --runs`.",
+    examples={
+        "List the runs of a battery": "onceproof runs --runs runs/battery",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
     listing = subcommands.add_parser(
-        "list", help="list scenarios, workloads, faults, checks, stores and systems, or runs"
+        "list", help="list scenarios, workloads, faults, checks, stores and systems, or runs", command_help=_LIST_HELP
     )
     listing.add_argument("word", nargs="?", default="", metavar="WORD", help="list only entries that contain this word")
     listing.add_argument("--json", action="store_true", help="print the entries as JSON")
@@ -37,7 +52,7 @@ def add(subcommands: Any) -> None:
         "catalogue's durations from these runs",
     )
     listing.set_defaults(command=list_all)
-    runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts")
+    runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts", command_help=_RUNS_HELP)
     runs.add_argument("--runs", type=Path, default=Path("runs"), help="the folder (default: runs)")
     runs.add_argument("--json", action="store_true", help="print the runs as JSON")
     runs.set_defaults(command=list_runs)

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import campaigns, commands, machine, scenarios, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.kafka import changes
 from onceproof.harness.artifacts import clients, jars
 from onceproof.harness.base import files
@@ -22,11 +23,25 @@ from onceproof.suite.campaigns.matrix.baseline import Comparison
 from onceproof.suite.campaigns.matrix.cell import COLUMNS, Cell, columns, own, read_json
 
 _PAGE_BYTES_MAX = 10_000_000
+_HELP = CommandHelp(
+    does="Run scenarios with each combination of Kafka releases, clients and broker features that you name, and print "
+    "one table. Each combination of a scenario is a case.",
+    examples={
+        "Run a scenario on two releases with two clients": (
+            "onceproof matrix late-end-txn --kafka latest,3.9.x --client librdkafka,java"
+        ),
+        "Report what has changed since the previous matrix": (
+            "onceproof matrix chaos/ --kafka latest,latest-1 --baseline last.json"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    matrix = subcommands.add_parser("matrix", help="run scenarios × Kafka versions × clients × features")
+    matrix = subcommands.add_parser(
+        "matrix", help="run scenarios × Kafka versions × clients × features", command_help=_HELP
+    )
     matrix.add_argument(
         "scenarios", type=Path, nargs="+", help="TOML files, folders of them, or names that `onceproof list` shows"
     )

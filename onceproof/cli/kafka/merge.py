@@ -6,13 +6,26 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, machine
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.kafka import changes
+
+_HELP = CommandHelp(
+    does="Join the results of several `matrix --shard` runs in one page. First copy the folders of all shards into "
+    "one folder.",
+    examples={
+        "Join the shards, and report what has changed since the previous matrix": (
+            "onceproof merge tonight --baseline last.json"
+        ),
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     merge = subcommands.add_parser(
-        "merge", help="join the results of `matrix --shard` runs, and optionally compare them with earlier results"
+        "merge",
+        help="join the results of `matrix --shard` runs, and optionally compare them with earlier results",
+        command_help=_HELP,
     )
     merge.add_argument(
         "folder", type=Path, help="the folder that contains the shards' folders; the summary page is written there"

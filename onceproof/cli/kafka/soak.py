@@ -5,17 +5,28 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.cli import campaigns, commands, scenarios, values
+from onceproof.cli.command_help import CommandHelp
 from onceproof.cli.kafka import hunt
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenarios import scenario
 
 _COUNT = 50
+_HELP = CommandHelp(
+    does="Run scenarios many times with random faults. With --hunt, generate the scenarios too, and search a Kafka "
+    "release for unknown bugs.",
+    examples={
+        "Make 50 runs with consecutive seeds": "onceproof soak --count 50",
+        "Search the latest release of Kafka for half an hour": "onceproof soak --hunt --kafka latest --minutes 30",
+    },
+)
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    soak = subcommands.add_parser("soak", help="run scenarios many times with random faults, or hunt for bugs in Kafka")
+    soak = subcommands.add_parser(
+        "soak", help="run scenarios many times with random faults, or hunt for bugs in Kafka", command_help=_HELP
+    )
     soak.add_argument("scenarios", type=Path, nargs="*", help="TOML files or folders (default: scenarios/soak)")
     length = soak.add_mutually_exclusive_group()
     length.add_argument("--count", type=values.positive, metavar="N", help=f"number of runs (default: {_COUNT})")
