@@ -16,6 +16,8 @@ from collections import Counter
 from pathlib import Path
 
 SIZES, TURNS, DROPPED = (15_000, 150_000), 3, 100
+SLOWDOWN_AT_MOST = 1.2  # the verdict, relative to that of the earlier release
+EXPLANATION_AT_MOST = 1.0  # the explanation, relative to the verdict that it explains
 SCENARIO = """
 name = "totals-{size}"
 about = "A total for each key."
@@ -134,8 +136,10 @@ def main(folder, old_python):
             before, now = (statistics.median(each[0] for each in side) for side in zip(*turns, strict=True))
             whole, explanation, _, causes = [judged(new, wrong) for _ in range(2)][-1]
             print(  # noqa: T201
-                f"{size:,} inputs: valid in {now:.1f} s, {now / before:.2f} times the earlier {before:.1f} s; "
-                f"{causes} in {explanation:.1f} s, beside a verdict of {whole - explanation:.1f} s",
+                f"{size:,} inputs: valid in {now:.1f} s, {now / before:.2f} times the earlier {before:.1f} s "
+                f"(target: {SLOWDOWN_AT_MOST}); "
+                f"{causes} in {explanation:.1f} s, beside a verdict of {whole - explanation:.1f} s: "
+                f"{explanation / (whole - explanation):.2f} times as long (target: {EXPLANATION_AT_MOST})",
                 flush=True,
             )
 

@@ -2,6 +2,8 @@
 
 python -m tests.bench_transactions 'local[*]' 50_000 500_000
 python -m tests.bench_transactions 'local-cluster[1,2,1024]' 50_000 500_000     with an executor outside of the driver
+
+The exit status is 1 if the last size misses the target for its memory, relative to the first size.
 """
 
 import sys
@@ -10,6 +12,7 @@ from pathlib import Path
 
 from onceproof.bench import baselines, made_run
 
+MEMORY_GROWTH_AT_MOST = 1.2  # for ten times as many transactions
 _JUDGE = """
 import pathlib, sys
 from onceproof.harness.record import history
@@ -30,6 +33,7 @@ def resident_mb(*processes):
 
 
 def main(master, sizes):
+    peaks_mb = []
     for size in sizes:
         with tempfile.TemporaryDirectory() as folder:
             made_run.write(Path(folder), size)
@@ -37,7 +41,13 @@ def main(master, sizes):
             verdict, seconds, (both, python) = baselines.run([sys.executable, "-c", _JUDGE, folder, master], *looks)
         said = f"{verdict.strip()}, {seconds:.0f} s, {both:.0f} MB, of which Python {python:.0f} MB"
         sys.stdout.write(f"{size:,} transactions: {said}\n")
+        peaks_mb.append(both)
+    growth = peaks_mb[-1] / peaks_mb[0]
+    missed = growth > MEMORY_GROWTH_AT_MOST
+    target = f"target: {MEMORY_GROWTH_AT_MOST}{', MISSED' if missed else ''}"
+    sys.stdout.write(f"the memory of the last size, by that of the first: {growth:.2f} ({target})\n")
+    return int(missed)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], map(int, sys.argv[2:]))
+    sys.exit(main(sys.argv[1], map(int, sys.argv[2:])))
