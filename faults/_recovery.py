@@ -14,13 +14,11 @@ from onceproof.harness.base.waits import awaiting
 from onceproof.harness.context import recovery
 from onceproof.harness.context.fault import Events, FaultContext, FaultSpec, Key, PlannedFault, topology
 from onceproof.harness.context.recovery import RecoveryWatch
-from onceproof.harness.record.events import Assigned, CallsAnswered, Exited, FaultOutcome, Noted, Outcome
+from onceproof.harness.record.events import Assigned, Exited, FaultOutcome, Outcome
 
 _MARGIN_S, _OPTIONAL_MARGIN_S = 15.0, 4.0
 _MARGIN_OF_ALL_S = 60.0
 _IN_FLIGHT_S = 5.0  # for commits of what was written before
-_ANSWER_S = 1.0  # for the responses to what was written before
-_RETRYING_S = 3.0  # a request that is open for so long may end in any way
 _TAKEOVER_S = 10.0
 
 
@@ -98,11 +96,11 @@ class Recovery(RecoveryWatch):
             self.idle(every_s)
         return bool(over)
 
-    def await_giving_up(self, most_s: float, *, until_rejected: bool = False) -> None:
+    def await_giving_up(self, most_s: float) -> None:
         """Wait until an instance ends, or each one goes on without what has failed. They may back off for as long.
 
         Only commits show the latter. The progress of an application without any is its client's, which fetches ahead.
-        With `until_rejected`, it is also enough that one which consumes nothing answers every request with an error.
+        Errors in responses do not show it either, since a job may still be retrying what was acknowledged earlier.
         """
         began = time.monotonic()
         everyone = set(self.context.workers.incarnations.workers)
@@ -112,19 +110,11 @@ class Recovery(RecoveryWatch):
         def given_up() -> bool:
             commits = (event for event in self.of(Outcome) if event.type == "ok" and event.at > began + _IN_FLIGHT_S)
             ended = any(event.source.startswith("worker-") for event in self.of(Exited))
-            return ended or (has_commits and {event.worker for event in commits} == everyone) or rejects_all()
-
-        def rejects_all() -> bool:
-            answers = [event for event in self.of(CallsAnswered) if event.at > began + _ANSWER_S]
-            is_late = any(event.failed and event.at > began + _IN_FLIGHT_S for event in answers)
-            may_retry = any(event.workers or event.waited_s > _RETRYING_S for event in answers)
-            return until_rejected and not has_commits and is_late and not may_retry
+            return ended or (has_commits and {event.worker for event in commits} == everyone)
 
         with awaiting(f"the instances to give up the writes that fault {self.id} makes fail", most_s):
             self.until(given_up, most_s, every_s=0.1)
         self.backoff_s = time.monotonic() - began
-        if rejects_all() and self.backoff_s < most_s:
-            self.context.note(Noted(fault=self.id, what="ended-early", data={"after_s": round(self.backoff_s, 1)}))
 
     def remove_members(self, workers: Iterable[int]) -> bool:
         """Remove the members of these workers from their groups, and return whether there were any."""

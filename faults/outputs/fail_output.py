@@ -54,14 +54,11 @@ class FailOutputSpec(OutputFaultSpec):
 
     - `mode`: `refused`, `outage`, `answer-lost`, `throttled`, `slow`, `items-refused` or `killed`, as described above.
     - `terminate`: whether all instances get SIGTERM after `lasts_s`, while their writes keep failing.
-    - `until_rejected`: whether the failure also ends when an application that consumes nothing has answered every
-      request with an error for five seconds. It has then given up on those writes.
     """
 
     mode: Literal["refused", "outage", "answer-lost", "throttled", "slow", "killed", "items-refused"]
     terminate: bool = False
-    until_rejected: bool = False
-    _later_keys = (*OutputFaultSpec._later_keys, "terminate", "until_rejected")
+    _later_keys = (*OutputFaultSpec._later_keys, "terminate")
 
     @property
     def says(self) -> str:
@@ -114,8 +111,7 @@ class FailOutput:
         """
         pipeline = observed.pipeline
         for name, order, mode, does in _PLANS:
-            quick = {"until_rejected": True} if mode == "outage" and pipeline.takes_calls else {}
-            failure = plan(name, order, failing(mode), suits=scenario.app is not None, quick=quick, does=does)
+            failure = plan(name, order, failing(mode), suits=scenario.app is not None, does=does)
             cases = for_outputs(failure, observed, lambda sink: mode in sink.traits.modes)  # noqa: B023
             if mode == "outage":
                 cases = (replace(case, quick=None) if case.subject in pipeline.topics else case for case in cases)
@@ -150,7 +146,7 @@ class FailOutput:
         disturbed.begin([sink])
         missing = disturbed.await_write()
         if missing is None and spec.mode != "answer-lost":
-            recovery.await_giving_up(spec.lasts_s, until_rejected=spec.until_rejected)
+            recovery.await_giving_up(spec.lasts_s)
         if missing is None and spec.terminate:
             _shutdown.end_all(recovery)
         return missing

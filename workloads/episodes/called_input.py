@@ -1,6 +1,5 @@
 """An input whose steps are calls: make them, enter them in the ledger, and keep their responses for later steps."""
 
-import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -54,8 +53,7 @@ class Disturbing:
 class CalledInput:
     """`usual` has the status that each call gets without faults, by its position; None while that is measured.
 
-    `answered` has the instances that have acknowledged a write since the set was emptied, and `failed` those that have
-    answered one with an error.
+    `answered` has the instances that have acknowledged a write since the set was emptied.
     """
 
     def __init__(self, stream: Stream, usual: Mapping[int, int] | None, *, timeout_s: float = TIMEOUT_S) -> None:
@@ -67,13 +65,6 @@ class CalledInput:
         self.caller = Caller(self._callee, is_idempotent=self.source["idempotent"] and not is_sql(self.source))
         self.disturbings: deque[Disturbing] = deque()
         self.answered: set[int] = set()
-        self.failed: set[int] = set()
-        self._open_since: list[float] = []
-
-    @property
-    def waited_s(self) -> float:
-        """For how long the oldest open call has had no result."""
-        return time.monotonic() - self._open_since[0] if self._open_since else 0.0
 
     def call(self, step: Step, session: Session, turn: int, then: Callable[[Result], None]) -> None:
         """Begin a call as the next input. Raises MissingReference."""
@@ -87,11 +78,8 @@ class CalledInput:
             disturbing.wanted -= 1
             disturbing.running += 1
             prepared = committed_late(prepared) if disturbing.how == "late-commit" else prepared
-        began = time.monotonic()
-        self._open_since.append(began)
 
         def on_result(result: Result) -> None:
-            self._open_since.remove(began)
             stored(only_reads or not result.ending)  # a read ends no episode, and is made again at rest
             self._keep(step, session, result)
             if disturbing is not None:
@@ -125,8 +113,6 @@ class CalledInput:
         assert step.call is not None
         reply = result.reply
         if result.ending:
-            if reply.status and reply.worker is not None:
-                self.failed.add(reply.worker)
             return
         session.responses.setdefault(step.source, {})[step.call.position] = reply.content
         if step.call.only_reads:

@@ -198,15 +198,9 @@ class Generator:
         if time.monotonic() - self._answers_reported < _ANSWERS_EVERY_S:
             return
         self._answers_reported = time.monotonic()
-        for called in (called for called in self._called.values() if called.answered or called.failed):
-            self._child.emit(
-                "calls-answered",
-                workers=sorted(called.answered),
-                failed=sorted(called.failed),
-                waited_s=round(called.waited_s, 1),
-            )
+        for called in (called for called in self._called.values() if called.answered):
+            self._child.emit("calls-answered", workers=sorted(called.answered))
             called.answered.clear()
-            called.failed.clear()
 
     def _hold(self, command: Mapping[str, Any]) -> None:
         """Wait while a fault changes a topic, or while the load rests. For a rest, the ledger has all that was sent."""

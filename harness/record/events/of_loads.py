@@ -2,8 +2,6 @@
 
 from typing import ClassVar, Literal
 
-from pydantic import Field
-
 from onceproof.harness.record.events.base import FaultEvent, ProcessEvent, Range
 
 
@@ -70,15 +68,10 @@ class RowsCommittedLate(FaultEvent):
 
 
 class CallsAnswered(ProcessEvent):
-    """These instances have acknowledged requests that write, since the last such event.
-
-    Those in `failed` have answered such a request with an error. The oldest open request has waited for `waited_s`.
-    """
+    """These instances have acknowledged requests that write, since the last such event."""
 
     kind: ClassVar = "calls-answered"
     workers: list[int]
-    failed: list[int] = Field(default_factory=list)
-    waited_s: float = 0.0
 
 
 class BulkSent(ProcessEvent):
