@@ -6,7 +6,7 @@ Only if a fault must hit the program's first batch is it measured after the faul
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
@@ -21,9 +21,8 @@ from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
 from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, repairs, requests, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
-from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.fields import repeats_a_key
-from onceproof.harness.episodes.outcome import Damage, Outcome
+from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.pipelines.numbering import STRIDE
@@ -75,7 +74,6 @@ class EpisodeConduct:
         self._standard: Standard | None = None
         self._own_copies: list[Copy] = []
         self._sent: dict[str, int] = {}
-        self._lasting: dict[tuple[int, Difference], float] = {}
         self._tables = frozenset[str]()  # the outputs that were tables at the last look
         self.needs_control = False
 
@@ -169,8 +167,6 @@ class EpisodeConduct:
             if self.promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
                 changed_at = time.monotonic()
             quiet_s = time.monotonic() - changed_at
-            if quiet_s >= self._quiet_s and not self._mirrors.differ:
-                quiet_s = max(quiet_s, self._lasted_s(last))
             differences = counted(len(last.differences), "difference")
             if last.may_change and quiet_s > _WRONG_S and not has_told:
                 has_told = True
@@ -199,10 +195,6 @@ class EpisodeConduct:
         """Return how many episodes of the load have begun until a moment, and how many since."""
         return _count_around(self._copies_so_far()[len(self._own_copies) :], moment)
 
-    def note_lasting(self, damages: Iterable[Damage], *, since: float) -> None:
-        """Note damages that have stayed as they are since a moment after which there is no fault."""
-        self._lasting = {(copy.episode, difference): since for copy, difference in damages}
-
     @property
     def moves_totals(self) -> bool:
         """Whether an episode changes effects that belong to no single one."""
@@ -212,13 +204,6 @@ class EpisodeConduct:
     def outputs_reached(self) -> set[str]:
         """The outputs on which the standard has effects."""
         return {*self._standard.outputs, *self._standard.shared_outputs} if self._standard else set()
-
-    def _lasted_s(self, found: Outcome) -> float:
-        """Return for how long all of these differences were seen during the load."""
-        since = [self._lasting.get((copy.episode, difference)) for copy, difference in found.damages]
-        if found.shared or found.other_endings or not since or None in since:
-            return 0.0
-        return time.monotonic() - max(filter(None, since))
 
     def _copies_so_far(self) -> list[Copy]:
         """Let the generator add the episodes that have ended to the ledger, and read them. Raises DeadlineError."""

@@ -3,8 +3,9 @@
 The lookout gives no verdict. It only ends the faults early, so that Spark can give one sooner. If Spark finds nothing,
 the plans that were left out go into the next run.
 
-While episodes differ, the next plan is held back and the load stays calm. That time counts towards the wait for late
-effects, and its episodes towards those that take the place of a control run (`harness/episodes/calm.py`).
+While episodes differ, the next plan is held back and the load stays calm. Its episodes count towards those that take
+the place of a control run (`harness/episodes/calm.py`). That time does not shorten the wait for late effects at the end
+of the run, since a program may make up for them only when it is idle.
 
 A total that all episodes share can be compared only while none is under way. So if there is one, the load rests for a
 moment after the first plan and after the third.
@@ -37,6 +38,7 @@ _LOOK_EVERY_S = 0.5
 _FREE_LOOKS_S = 1.5
 _SHARE_OF_LOOKS = 0.06  # of the time of the load, beyond the free ones; each look reads all effects so far
 _ENDING_S = 3.0  # that the tail of the load and the wait for a lag of 0 take at least
+_HELD_S = 10.0  # the longest that differences hold the next plan back
 _MARGIN_S = 30.0
 _CONTROL_START_S = 15.0
 _RESTS_AFTER = (1, 3)  # plans; the likeliest come first
@@ -151,7 +153,7 @@ class Lookout:
             return False
         episodes = {copy.episode for copy, _ in suspects}
         self._say(f"{counted(len(episodes), 'episode|episodes differs|differ')} from the standard so far")
-        patience_s = self._episodes.patience_s(Outcome(damages=suspects, shared=(), allowed={})) - _ENDING_S
+        patience_s = self._patience_s(Outcome(damages=suspects, shared=(), allowed={}))
 
         def is_decided() -> bool:
             nonlocal suspects
@@ -162,7 +164,6 @@ class Lookout:
         what = "late effects of these episodes"
         until(what, is_decided, deadline_s=patience_s + _MARGIN_S, every_s=_LOOK_EVERY_S)
         self._lasting = suspects
-        self._episodes.note_lasting(suspects, since=began)
         if suspects and outcomes:
             self._context.note(Noted(fault=outcomes[-1].fault, what=EPISODES_DIFFER, data={"inputs": inputs}))
         return bool(suspects)
@@ -194,14 +195,17 @@ class Lookout:
             nonlocal wrong
             _, found = self._episodes.outcome_so_far(is_resting=True)
             wrong = [total for total in found.shared if not total.doubt]
-            patience_s = self._episodes.patience_s(Outcome(damages=(), shared=wrong, allowed={})) - _ENDING_S
-            # The end of the run waits for a job that repairs them, and the other plans follow if one does.
-            return not wrong or time.monotonic() - began > min(patience_s, _REST_S)
+            patience_s = self._patience_s(Outcome(damages=(), shared=wrong, allowed={}))
+            return not wrong or time.monotonic() - began > patience_s
 
-        until("late effects on the totals", is_decided, deadline_s=_REST_S + _MARGIN_S, every_s=_LOOK_EVERY_S)
+        until("late effects on the totals", is_decided, deadline_s=_HELD_S + _MARGIN_S, every_s=_LOOK_EVERY_S)
         if wrong:
             self._say(f"{counted(len(wrong), 'total|totals differs|differ')} from the standard so far")
         return bool(wrong)
+
+    def _patience_s(self, found: Outcome) -> float:
+        """The end of the run waits for a job that repairs these differences, and the other plans follow if one does."""
+        return min(self._episodes.patience_s(found) - _ENDING_S, _HELD_S)
 
     def _look(self) -> list[Damage]:
         """Return the damages that are not just effects on their way; none if the outputs cannot be read now."""
