@@ -53,14 +53,20 @@ class _Lease:
             steps.callback(self.guardian.close, keep=keep)
             try:
                 if keep:
-                    if suspend and isinstance(self.cluster, StartedCluster):
-                        self.cluster.suspend()
-                    kept.give_back(self.cluster.folder)
+                    self._give_back(suspend=suspend)
                 else:
                     self.cluster.down()
             except KeyboardInterrupt:
                 self.cluster.down()
                 raise
+
+    def _give_back(self, *, suspend: bool) -> None:
+        """The guardian ends only what is marked as idle, so a cluster gets the mark even if it cannot be paused."""
+        try:
+            if suspend and isinstance(self.cluster, StartedCluster):
+                self.cluster.suspend()
+        finally:
+            kept.give_back(self.cluster.folder)
 
 
 @contextmanager

@@ -1,10 +1,14 @@
 """When what `--keep` has left may be used again, and when it ends."""
 
+from unittest.mock import Mock
+
 import pytest
 from filelock import FileLock
 
 from onceproof.harness.base import kept
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.cluster import pool
+from onceproof.harness.cluster.started_cluster import StartedCluster
 
 
 @pytest.fixture(autouse=True)
@@ -50,3 +54,12 @@ def test_a_bad_idle_time_is_refused(monkeypatch, given):
     monkeypatch.setenv(kept.VARIABLE, given)
     with pytest.raises(BadInput, match="allowed: the seconds from 1 to"):
         kept.idle_s()
+
+
+def test_a_cluster_that_cannot_be_paused_still_ends_when_it_is_idle(tmp_path):
+    cluster = Mock(StartedCluster, folder=tmp_path)
+    cluster.suspend.side_effect = OSError("no such process")
+    lease = pool._Lease(cluster=cluster, lock=Mock(), guardian=Mock())
+    with pytest.raises(OSError, match="no such process"):
+        lease._give_back(suspend=True)
+    assert kept.is_idle(tmp_path)
