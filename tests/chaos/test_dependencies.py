@@ -118,3 +118,10 @@ def test_a_sink_that_skips_a_failed_write(project):
 def test_the_offsets_of_a_rewind_are_not_taken_for_those_of_the_program(project):
     project.init("receipts.py", "--idempotent")
     assert project.passes("rewind-group")
+
+
+def test_a_repair_that_comes_only_when_the_program_is_idle(project):
+    project.init("idle_repair.py")
+    assert set(project.findings("refuse-writes:receipts")) == {"lost"}
+    project.fix()
+    assert project.passes("refuse-writes:receipts")
