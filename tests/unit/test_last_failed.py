@@ -8,6 +8,7 @@ from onceproof.cli.applications import battery_board
 from onceproof.cli.main import main
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import campaign
+from onceproof.harness.record.results import Reason
 from onceproof.suite.campaigns.battery import plans
 from tests.unit.test_shared_battery import APP, Paper
 
@@ -191,3 +192,16 @@ def test_a_passed_repeat_ends_with_the_command_for_all_plans(paper, capsys):
     paper.bad = []
     assert main(["battery", str(APP), "--last-failed", "--runs", str(paper.folder)]) == 0
     assert f"the fix may fail others; next: onceproof battery {APP} --quick --keep" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("code", "is_searched"), [("other-ending", False), ("read-failed", True)])
+def test_a_quick_battery_does_not_search_for_the_plan_behind_a_question(paper, code, is_searched):
+    paper.bad = []
+    paper.placed = False
+    paper.crashes = {BAD: Reason(kind="indeterminate", code=code, says="a repeat has a new id")}
+    done = paper.battery(quick=True, jobs=1)
+    assert done.headline.startswith("UNDECIDED")
+    assert (sum(BAD in plans_of_run for plans_of_run in paper.runs) > 1) == is_searched
+    paper.crashes = {}
+    assert again(paper, jobs=1).held
+    assert BAD in paper.runs[0]

@@ -6,6 +6,7 @@ and the plans that do not fit them are left out (`onceproof/run/episodes/lookout
     no fault began       it was a run without faults
     valid                so are its calm episodes, and `no-faults` passes
     findings             they are placed as in any shared run
+    a question           it ends the battery, since only the application's owner can answer it
     anything else        a run without faults tells whether the faults have anything to do with it
 """
 
@@ -41,7 +42,7 @@ class Opening:
         [trial] = self.search.execute([chosen], self._show)
         if not trial.met:
             return
-        if not trial.results.findings and trial.results.verdict != "valid" and trial.streaks() is None:
+        if trial.results.verdict == "unknown" and not trial.asks_owner and trial.streaks() is None:
             self.campaign.try_alone([self.no_faults])
             if journal.of(NO_FAULTS).status != "passed":
                 return

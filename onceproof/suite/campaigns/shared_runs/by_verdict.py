@@ -29,8 +29,12 @@ class ByVerdict:
     expects_no_twin: bool = False
 
     def accept(self, trial: Trial) -> None:
-        """If the first finding ends the campaign, let a proved one do so even if no case can be blamed for it."""
-        if self.campaign.journal.first and self._are_proved(trial.results.findings, trial):
+        """If the first finding ends the campaign, let a proved one do so even if no case can be blamed for it.
+
+        So does a question to the application's owner.
+        """
+        is_final = trial.asks_owner or self._are_proved(trial.results.findings, trial)
+        if self.campaign.journal.first and is_final:
             self.campaign.journal.record.unexplained.append(trial.outcome)
 
     def try_alone(self, case: Case, *, suspected: bool) -> None:  # noqa: ARG002

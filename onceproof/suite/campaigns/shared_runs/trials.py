@@ -42,6 +42,7 @@ from onceproof.suite.execution.finished_run import FinishedRun
 _SHARED_SAMPLES_MAX = 200_000
 _FIRST_AT_S = 0.5
 _SLUG_MAX, _NAME_MAX = 50, 20
+_OWNERS_CODES = frozenset({"other-ending", "open-question"})  # of reasons for `unknown`
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,6 +94,12 @@ class Trial:
         """The outcome of the run as a whole."""
         what = "a run with several cases" if self.met else "the run without faults"
         return CaseOutcome.of(what, self.results, run=self.folder.name, says=self.lines)
+
+    @property
+    def asks_owner(self) -> bool:
+        """Whether only the application's owner can decide its result, so that further runs would add nothing."""
+        codes = {reason.code for reason in self.results.reasons}
+        return bool(codes) and codes <= _OWNERS_CODES and not self.results.findings and not self.had_neighbours
 
     @property
     def inputs_until_damage(self) -> int:
