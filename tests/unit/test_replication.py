@@ -54,9 +54,14 @@ def test_a_provided_server_has_its_publications_and_names_those_that_it_refuses(
         assert publications == [("dbz_publication", True)]
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             connection.execute("SET statement_timeout = 90000; CREATE PUBLICATION other FOR ALL TABLES;")
+        for statement in ('CREATE PUBLICATION "wal-Relay" FOR ALL TABLES', "\ncreate publication Bare\nfor all tables"):
+            with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                connection.execute(statement)
     log = tmp_path / "processes" / "dependencies.db.1.log"
-    refused = until("the log", lambda: dependencies.kind("db").refused_publications(log.read_text()), deadline_s=10)
-    assert refused == ["books/other"]
+    until("the last statement in the log", lambda: "for all tables" in log.read_text(), deadline_s=10)
+    refused = dependencies.kind("db").refused_publications(log.read_text())
+    assert refused == ["books/other", "books/wal-Relay", "books/bare"]
+    described({"db": PROVIDED | {"publications": refused}})
 
 
 @pytest.mark.parametrize("publication", ["dbz_publication", "shop/dbz_publication", "books/a; DROP"])

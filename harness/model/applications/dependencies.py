@@ -66,7 +66,7 @@ class DependencySpec(Strict):
         own = self.server.database or self.server.user or "postgres"
         databases = sorted({own, "postgres", *(login.partition("/")[2] for login in self.logins)})
         for publication in self.publications:
-            found = re.fullmatch(r"(\w[\w-]*)/\w{1,63}", publication, re.ASCII)
+            found = re.fullmatch(r"(\w[\w-]*)/[\w.-]{1,63}", publication, re.ASCII)
             if not found or found[1] not in databases:
                 raise ValueError(
                     f"publications: {publication!r}; allowed: DATABASE/NAME, with one of {', '.join(databases)}"

@@ -30,7 +30,8 @@ WHERE datallowconn AND NOT datistemplate AND datname <> current_database() AND p
 _LOG_PREFIX = "%m [%u/%d] "
 _REFUSED = re.compile(r'\[([^/\n]+/[^/\n]+)\] FATAL: +(?:role|database) ".*" does not exist')
 _REFUSED_PUBLICATION = re.compile(
-    r'/([\w-]+)\] STATEMENT: [^\n]*\bCREATE PUBLICATION "?(\w+)"? FOR ALL TABLES', re.IGNORECASE | re.ASCII
+    r'/([\w-]+)\] STATEMENT: (?:[^\n]|\n\t)*?\bCREATE\s+PUBLICATION\s+(?:"([\w.-]+)"|(\w+))\s+FOR\s+ALL\s+TABLES',
+    re.IGNORECASE | re.ASCII,
 )
 
 
@@ -84,7 +85,8 @@ class PostgreSql:
             local_database.execute_as_superuser(folder, database, [f"CREATE PUBLICATION {quoted(name)} FOR ALL TABLES"])
 
     def refused_publications(self, log: str) -> list[str]:
-        return [f"{database}/{name}" for database, name in _REFUSED_PUBLICATION.findall(log)]
+        refused = _REFUSED_PUBLICATION.findall(log)
+        return [f"{database}/{in_quotes or bare.lower()}" for database, in_quotes, bare in refused]
 
 
 def _other_databases(address: ServerAddress) -> list[str]:
