@@ -38,6 +38,7 @@ LOOK_S = 0.5
 _UNCONNECTED_S = 10.0
 _DEAD_LETTER_S = 2.0
 _OFFSET_COMMIT_VERSION_MIN = 2
+_EXPECTS_TOPICS = "if it expects a topic to exist, add --topic NAME"
 
 
 def _refuse_old_client(request: Mapping[str, Any]) -> None:
@@ -127,7 +128,8 @@ class TrialWatch:
         """Take the requests so far, and look at the program. Raises WorkloadError when it has ended for good."""
         self.check_servers()
         if isinstance(self._instances.failures.fatal, WorkloadError):
-            raise WorkloadError(f"the program exits each time it is started: {last_error(self.log)}")
+            hint = f"; {_EXPECTS_TOPICS}" if self._tracker.usage.connected and not self.traffic.asked else ""
+            raise WorkloadError(f"the program exits each time it is started: {last_error(self.log)}{hint}")
         self._instances.failures.check()
         while not self._events.empty():
             event = self._events.get()
@@ -225,15 +227,14 @@ class TrialWatch:
             return ""
         if not self._tracker.usage.connected:
             return self._hint()
-        return (
-            f"it has connected; if it expects its topic to exist, add --topic NAME; its log has: {last_error(self.log)}"
-        )
+        return f"it has connected; {_EXPECTS_TOPICS}; its log has: {last_error(self.log)}"
 
     def _hint(self) -> str:
         if self.traffic.asked:
             return f"it has asked for {', '.join(self.traffic.asked)}, but fetches none of them"
         if self._tracker.usage.connected:
-            return "it has connected, but asks for no topic; name its input, as in --sample TOPIC=FILE"
+            naming = "name its input, as in --sample TOPIC=FILE"
+            return f"it has connected, but asks for no topic; {naming}; {_EXPECTS_TOPICS}"
         if project := self._start.project:
             return f"it has not connected to {project.kafka.hosts[0]}, which answers without TLS and SASL"
         return (
