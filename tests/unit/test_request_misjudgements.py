@@ -10,6 +10,9 @@ from uuid import uuid4
 
 import pytest
 
+from onceproof.harness.episodes import words
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import LINKS, Effect
 from onceproof.harness.episodes.requests import Request
 from onceproof.suite.drafting.experiment.conduct import Load
 from onceproof.workloads.episodes import sender
@@ -459,3 +462,9 @@ def test_a_read_that_a_crash_cuts_off_leaves_the_run_no_input_short(tmp_path):
         return 201, None
 
     assert drafted(tmp_path, handle, ORDER, "GET /orders/A-1001\n").verdict("reading") == "valid"
+
+
+def test_a_repeat_with_a_new_id_is_described_as_such():
+    link = Effect(LINKS, "", json.dumps({"paid.value.id": "paid"}))
+    difference = Difference(output="paid", cls="corrupted", extra=(link,), doubt="differs")
+    assert "found: a further id in paid.value.id, as when a repeated record gets a new one" in words.example(difference)
