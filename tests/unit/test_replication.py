@@ -77,7 +77,9 @@ def test_init_waits_for_the_slots_of_a_program_and_counts_the_earlier_ones_too(m
     assert watch.remaining(expects_slots=True) == "it has no replication slot"
     slots["new"] = False
     assert watch.remaining(expects_slots=False) == "a replication slot does not stream"
+    assert not watch.has_new_stream()
     slots["new"] = True
+    assert watch.has_new_stream()
     assert watch.remaining(expects_slots=False) == "it may create more replication slots"
     monkeypatch.setattr(drafting, "_SETTLED_S", 0)
     assert (watch.remaining(expects_slots=True), watch.ready) == ("", "replication: 2")

@@ -1,7 +1,7 @@
 """The programs of a trial, which are started one after the other: when each is ready, and what it does."""
 
 import time
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Callable, Collection, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -54,9 +54,15 @@ class Program:
 
 
 class Readiness:
-    """Follows the start of a program that need not read a topic. One that `must_listen` is the only one to ask."""
+    """Follows the start of a program that need not read a topic. One that `must_listen` is the only one to ask.
 
-    def __init__(self, instances: Instances, worker: int, program: Program, *, must_listen: bool) -> None:
+    `streams` returns whether it reads a replication slot.
+    """
+
+    def __init__(
+        self, instances: Instances, worker: int, program: Program, *, must_listen: bool, streams: Callable[[], bool]
+    ) -> None:
+        self._streams = streams
         self._instances = instances
         self._worker = worker
         self._program = program
@@ -77,7 +83,7 @@ class Readiness:
         is_warming_up = self._is_computing and now - self._began < _COMPUTING_MAX_S
         silent_s = _COMPUTING_MAX_S if is_warming_up else _SILENT_S
         is_silent = now - max(self._began, traffic.news_at) > silent_s
-        if not ports and (self._must_listen or not (traffic.fetched or is_silent)):
+        if not ports and (self._must_listen or not (traffic.fetched or is_silent or self._only_streams())):
             return "it listens on no port" if self._must_listen else "it neither listens on a port nor reads a topic"
         if self._instances.tracker.last_requests.rebalancing:
             return "its group is rebalancing"
@@ -86,6 +92,9 @@ class Readiness:
         if is_warming_up and not (self._must_listen or traffic.fetched):
             return "it listens, but is still computing"  # as a Connect worker does before it joins its group
         return "it is still starting" if now - max(self._changed_at, traffic.news_at) < SETTLED_S else ""
+
+    def _only_streams(self) -> bool:
+        return not self._is_computing and self._streams()
 
     def _measure_processor(self, now: float) -> None:
         then, earlier_s = self._processor

@@ -27,6 +27,10 @@ class SlotWatch:
         streaming = sum(self._slots.values())
         return f"replication: {streaming}" if streaming > sum(self._before.values()) else ""
 
+    def has_new_stream(self) -> bool:
+        """Return whether more slots stream now than before the program started."""
+        return sum(self._read_slots().values()) > sum(self._before.values())
+
     def remaining(self, *, expects_slots: bool, at_least: int = 0) -> str:
         """Return what has yet to happen; empty if nothing. A program that `expects_slots` gets time to create one.
 

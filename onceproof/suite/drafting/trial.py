@@ -230,7 +230,9 @@ class _Trial:
                 self.watch.wait("the program to read a topic", self.watch.not_reading, START_S)
             if not is_alone or not all(given.records for given in samples):
                 must_listen = is_alone and any(given.requests for given in samples)
-                readiness = Readiness(self._instances, worker, program, must_listen=must_listen)
+                readiness = Readiness(
+                    self._instances, worker, program, must_listen=must_listen, streams=slots.has_new_stream
+                )
                 self.watch.wait(f"{program.name or 'the program'} to be ready", readiness.remaining, START_S)
             self._await_slots(program, slots)
             if not is_alone:
