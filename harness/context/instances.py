@@ -200,9 +200,14 @@ class Instances(WorkerSet):
         """Return what each instance waits for or has not sent, its last request, and its last error or line."""
         last, now = self.tracker.last_requests, time.monotonic()
         return "; ".join(
-            f"worker-{worker}: {last.awaited(worker, now)}, and its log has: {self._last_error(worker)}"
+            f"worker-{worker}: {last.awaited(worker, now)}, and {self._about_log(worker)}"
             for worker in self.incarnations.workers
         )
+
+    def _about_log(self, worker: int) -> str:
+        if self.incarnations.process(worker).log.stat().st_size:
+            return f"its log has: {self._last_error(worker)}"
+        return "it has printed nothing since its last start"
 
     def _last_error(self, worker: int) -> str:
         return last_error(self.incarnations.process(worker).log)

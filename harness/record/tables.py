@@ -107,7 +107,8 @@ LEDGER = _table(
     "ledger", "number bigint, partition int, offset bigint, digest bigint, grouping bigint, acknowledged boolean"
 )
 # This table has the inputs as onceproof sent them, for an application that is described with `[outputs]`.
-# `header` is the value of the header that the input's `id` names, if it names one.
+# `header` is the value of the header that the input's `id` names, if it names one. For a request or a SQL
+# transaction, `value` is its sample, with the ids that it had before they were renamed.
 LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint", "header binary")
 # This table has the records of the input topic, which is read only in the mode `full`. `grouping` is null if the
 # pipeline has no aggregate.

@@ -48,7 +48,7 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     if start.is_guarded:
         app.set("connections", "declared", "any server that this file does not name is refused")
     app.set("names", "fixed", "the topics and tables have the names that it asked for")
-    app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
+    app.set("guarantee", start.guarantee, "what you promise: exactly-once, at-least-once or at-most-once")
     if start.idempotent:
         app.set("idempotent", True, "you promise that a repeated event has no further effect")
     progress = _progress(app, seen, has_files=bool(kept) or start.names("state"))

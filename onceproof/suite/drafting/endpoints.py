@@ -103,7 +103,7 @@ def _describe_topic(table: Table, topic: str, seen: Observation) -> None:
     if seen.partitions[topic] != PARTITIONS:
         table.set("partitions", seen.partitions[topic], "as the program created it")
     elif topic not in seen.traffic.fetched:
-        table.set("partitions", 2 * PARTITIONS, "room for the partitions that a plan adds to the input")
+        table.set("partitions", 2 * PARTITIONS, "room in case a plan adds partitions to an input topic")
     for part, codec in seen.topics.get(topic, {}).items():
         if codec.format not in ("raw", "bytes"):
             table.set(f"{part}_format", decoding.format_key(codec))
