@@ -1,11 +1,14 @@
 """Which differences make a run hold its next plan back."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.outcome import Outcome
-from onceproof.run.episodes.lookout import overtaken
+from onceproof.harness.record.history import Events
+from onceproof.run.episodes import lookout
+from onceproof.run.episodes.lookout import Lookout, Steering, overtaken
 
 LOST = Difference(output="placed", cls="lost", happened="dropped")
 STEPS = 2
@@ -39,3 +42,22 @@ def test_an_open_difference_counts_only_before_the_first_fault():
     assert not is_suspect(in_question, episode(201))
     assert is_suspect(in_question, episode(201), calm_until=300)
     assert not is_suspect(replace(LOST, doubt="may-come"), episode(201), calm_until=300)
+
+
+def test_a_slow_look_delays_the_next_one_only_until_the_time_has_doubled(monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(lookout, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    context = SimpleNamespace(history=SimpleNamespace(events=Events))
+    watching = Lookout(context, None, Steering(stops_early=True), print)
+
+    def look_for_15_s():
+        clock.now += 15
+        return []
+
+    monkeypatch.setattr(watching, "_look", look_for_15_s)
+    clock.now = 20.0
+    assert not watching._stay_damaged()
+    clock.now = 69.0
+    assert not watching._has_time()
+    clock.now = 71.0
+    assert watching._has_time()

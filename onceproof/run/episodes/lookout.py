@@ -72,6 +72,7 @@ class Lookout:
         self._steering = steering
         self._say = say
         self._began = time.monotonic()
+        self._looked_at = self._began
         self._looked_s = 0.0
         self._one_at_a_time = threading.Lock()  # the faults of a plan may have their turn together
         self._has_opened = False
@@ -138,7 +139,10 @@ class Lookout:
         return has_news and self._has_time()
 
     def _has_time(self) -> bool:
-        return self._looked_s < _FREE_LOOKS_S + _SHARE_OF_LOOKS * (time.monotonic() - self._began)
+        """On a busy machine, one look can use up the share of all. Another follows whenever the time has doubled."""
+        load_s = time.monotonic() - self._began
+        has_doubled = load_s > 2 * (self._looked_at - self._began)
+        return has_doubled or self._looked_s < _FREE_LOOKS_S + _SHARE_OF_LOOKS * load_s
 
     def _stay_damaged(self) -> bool:
         """Wait while the episodes that differ now do so, and return whether some have for long enough."""
@@ -148,7 +152,8 @@ class Lookout:
         inputs = max((event.records for event in events.of(Sent, source="generator")), default=0)
         self._faults_seen = len(outcomes)
         suspects = self._look()
-        self._looked_s += time.monotonic() - began
+        self._looked_at = time.monotonic()
+        self._looked_s += self._looked_at - began
         if not suspects:
             return False
         episodes = {copy.episode for copy, _ in suspects}
