@@ -174,6 +174,8 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
     of_shared_id = f"two would share the transactional id {shared_id}; use {{instance}} to make it differ"
     if len(seen.traffic.transactional_ids) > 1:
         of_shared_id = f"two may share the transactional id {shared_id}; write 2 if each input partition has its own"
+    static_member = min(seen.traffic.static_members, default="")
+    of_static_member = f"two may share the group.instance.id {static_member!r}; write 2 if each process has its own"
     moves_ports = seen.start.is_guarded and seen.start.can_redirect
     reasons = {
         f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens and not moves_ports,
@@ -181,8 +183,7 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
         and bool(seen.traffic.fetched or not seen.takes_calls),
         of_shared_id: shared_id,
         "each of two might relay every change": all(samples.transactions for samples in seen.inputs.values()),
-        "two would be the same static member of its group": seen.traffic.static_members
-        and not seen.start.names("instance"),
+        of_static_member: static_member and not seen.start.names("instance"),
         "two would share its files": kept,
         "it keeps its state by itself, and may not expect a second instance": _keeps_state(seen),
     }
