@@ -21,11 +21,10 @@ from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
-from onceproof.harness.record import apis
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, feeding
+from onceproof.suite.drafting import built_in_database, feeding, old_clients
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS
 from onceproof.suite.drafting.offers import Offers
@@ -37,17 +36,7 @@ START_S = 90.0
 LOOK_S = 0.5
 _UNCONNECTED_S = 10.0
 _DEAD_LETTER_S = 2.0
-_OFFSET_COMMIT_VERSION_MIN = 2
 _EXPECTS_TOPICS = "if it expects a topic to exist, add --topic NAME"
-
-
-def _refuse_old_client(request: Mapping[str, Any]) -> None:
-    """Raise BadInput for a commit that the brokers reject, which would look like a program that commits nothing."""
-    if request["api"] == apis.OFFSET_COMMIT and request["version"] < _OFFSET_COMMIT_VERSION_MIN:
-        raise BadInput(
-            f"the program sends OffsetCommit v{request['version']}, which Kafka 4 rejects (KIP-896), so it can commit "
-            "nothing; allowed: a newer Kafka client, or a higher protocol version in its settings"
-        )
 
 
 class TrialWatch:
@@ -139,7 +128,7 @@ class TrialWatch:
                     program.traffic.on_asked(event["topics"], event["at"])
                 self.admit(self.traffic.on_asked(event["topics"], event["at"]))
             elif event["event"] == "request":
-                _refuse_old_client(event)
+                old_clients.check(event["api"], event["version"])
                 body = self._named(event["body"])
                 self.traffic.on_request(event["api"], body, event["at"])
                 if program is not None:

@@ -1,0 +1,26 @@
+"""Refuse a program whose client is too old for Kafka 4 (KIP-896).
+
+A broker closes the connection at such a request, so the program would seem to write, read or commit nothing.
+"""
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.record import apis
+
+# The name of each request, its oldest version in Kafka 4, and what a program cannot do without it.
+_OLDEST = {
+    apis.PRODUCE: ("Produce", 3, "write"),
+    apis.FETCH: ("Fetch", 4, "read"),
+    apis.OFFSET_COMMIT: ("OffsetCommit", 2, "commit"),
+}
+
+
+def check(api: int, version: int) -> None:
+    """Raise BadInput for a request that the brokers reject for its version."""
+    if api not in _OLDEST:
+        return
+    name, oldest, verb = _OLDEST[api]
+    if version < oldest:
+        raise BadInput(
+            f"the program sends {name} v{version}, which Kafka 4 rejects (KIP-896), so it can {verb} nothing; "
+            "allowed: a newer Kafka client, or a higher protocol version in its settings"
+        )
