@@ -72,15 +72,25 @@ def scan(url: str) -> list[Written]:
     return database_scan.tables(url)
 
 
-def of_dependencies(context: FaultContext) -> Iterator[Written]:
-    """Yield the tables of the dependencies that can be read. One that is no output is named `DEPENDENCY.TABLE`."""
+def of_dependencies(context: FaultContext) -> Iterator[tuple[str, Written]]:
+    """Yield each table of the dependencies that can be read, after the name that its server gives it."""
     assert isinstance(context.workers, Instances)
     scenario = context.plan.scenario
     for dependency in scenario.readable_dependencies:
         tables = context.workers.dependencies.scan(dependency)
-        names = {table.name: f"{dependency}.{general_name(context, table.name)}" for table in tables}
+        general = {table.name: general_name(context, table.name) for table in tables}
+        names = {own: name_in_dependency(dependency, name, general.values()) for own, name in general.items()}
         names |= {scenario.outputs[name].params["table"]: name for name in scenario.outputs_in(dependency)}
-        yield from (table.renamed(names) for table in tables)
+        yield from ((general[table.name], table.renamed(names)) for table in tables)
+
+
+def name_in_dependency(dependency: str, table: str, tables: Collection[str]) -> str:
+    """Return the name of one of a dependency's `tables` as an output, such as `db.billing.fees` for `billing/fees`.
+
+    A description cannot list an output with a slash, and so could aim no fault at it.
+    """
+    dotted = table.replace("/", ".")
+    return f"{dependency}.{table if dotted in tables else dotted}"
 
 
 def spread_sequences(context: FaultContext, database: str) -> None:
@@ -119,7 +129,7 @@ class RunOutputs:
             taken = {*pipeline.endpoints, *(topic.name for topic in found)}
             names = {table.name: name_of_table(general_name(self._context, table.name), taken) for table in tables}
             found += [table.renamed(names | scanned) for table in tables]
-        found += of_dependencies(self._context)
+        found += [table for _, table in of_dependencies(self._context)]
         read = {
             *scanned.values(),
             *(name for held in scenario.readable_dependencies for name in scenario.outputs_in(held)),

@@ -43,6 +43,12 @@ def jdbc_url(address: ServerAddress) -> str:
     return f"jdbc:postgresql://{address.host_and_port}/{database}?{urlencode(account, quote_via=quote)}"
 
 
+def split(table: str) -> tuple[str, str]:
+    """Return the database and the name of a table. The former is empty for the URL's database."""
+    database, _, name = table.rpartition("/")
+    return database, name
+
+
 class PostgreSql:
     """A server of PostgreSQL."""
 

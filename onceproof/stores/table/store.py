@@ -11,7 +11,7 @@ held          a statement waits                            a lock
 # ruff: noqa: D102  # the protocols describe the methods
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from onceproof.harness.cluster.network import topology
@@ -31,7 +31,7 @@ class TableSpec(DependencyTableSpec):
 
     - `url`: as `jdbc` of an output (default: the database of the run).
     - `dependency`: in place of `url`, a dependency that is PostgreSQL.
-    - `table`: the name of the table in that dependency.
+    - `table`: the name of the table in that dependency, or `DATABASE/TABLE` if it is in another of its databases.
     """
 
     url: Jdbc = ""
@@ -54,12 +54,14 @@ class _Table:
 
     @property
     def _name(self) -> str:
-        return self.params.table or self.place.location
+        return server.split(self.params.table)[1] or self.place.location
 
     @property
     def _url(self) -> str:
         if self.params.dependency and self.place.run and self.place.run.dependencies:
-            return server.jdbc_url(self.place.run.dependencies.reader(self.params.dependency))
+            reader = self.place.run.dependencies.reader(self.params.dependency)
+            database = server.split(self.params.table)[0] or reader.database
+            return server.jdbc_url(replace(reader, database=database))
         return self.place.run.database if self.place.run and self.params.of_the_run else self.params.url
 
     def size(self) -> int:

@@ -57,7 +57,7 @@ class Observation:
     protocols: Set[str]
     has_database: bool
     has_temporary_stores: bool
-    in_dependencies: Sequence[str] = ()
+    in_dependencies: Mapping[str, str] = field(default_factory=dict)
     called: Sequence[tuple[str, Calls]] = ()
     programs: Sequence[Program] = ()
     ports: Mapping[str, int] = field(default_factory=dict)

@@ -95,8 +95,8 @@ def stores(seen: Observation) -> dict[str, dict[str, Any]]:
     """Return the key `store` of each table of a dependency that the samples have changed, by its name as an output."""
     found = {}
     dependencies = dict(seen.start.dependencies)
-    for name in seen.in_dependencies:
-        dependency, _, table = name.partition(".")
+    for name, table in seen.in_dependencies.items():
+        dependency = name.partition(".")[0]
         store = getattr(registry.dependency(dependencies[dependency].kind_name), "store", "dependency")
         found[name] = {"name": store, "dependency": dependency, "table": table}
     return found

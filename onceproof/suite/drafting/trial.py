@@ -361,7 +361,7 @@ class _Trial:
             protocols=set(self._tracker.memberships.protocols.values()),
             has_database=bool(self._database) and not is_sqlite(self._database),
             has_temporary_stores=has_stores,
-            in_dependencies=[name for name in program.in_dependencies if name in experiment.outputs],
+            in_dependencies={name: own for name, own in program.in_dependencies.items() if name in experiment.outputs},
             called=list(self.called.items()),
             programs=self._programs,
             ports=self._ports,

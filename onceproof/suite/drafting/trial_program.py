@@ -34,7 +34,7 @@ class TrialProgram:
     `inputs` are the topics that have samples, and `state` is that folder of the trial's run.
 
     `formats` has the codecs of the key and the value of each topic that it has written, and `table_names` the name of
-    each table as an output. `in_dependencies` has those names for the tables of its dependencies.
+    each table as an output. `in_dependencies` has, by those names, what its dependencies call their tables.
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class TrialProgram:
         self.pace = CommitPace(self._tracker.profile)
         self.formats: dict[str, dict[str, Codec]] = {}
         self.table_names: dict[str, str] = {}
-        self.in_dependencies: list[str] = []
+        self.in_dependencies: dict[str, str] = {}
         self._has_written = False
 
     def look(self) -> Look:
@@ -76,8 +76,8 @@ class TrialProgram:
         self.table_names = {table.name: outputs.name_of_table(table.name, taken) for table in tables}
         found += [table.renamed(self.table_names) for table in tables]
         of_dependencies = list(outputs.of_dependencies(self._context))
-        self.in_dependencies = [table.name for table in of_dependencies]
-        found += of_dependencies
+        self.in_dependencies = {table.name: in_server for in_server, table in of_dependencies}
+        found += [table for _, table in of_dependencies]
         waivers = self._context.plan.scenario.effects.waive
         found += [store.scan(waivers) for store in self._context.stores.values() if isinstance(store, Scanned)]
         found += self._responses.look()
