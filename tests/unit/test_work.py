@@ -56,6 +56,8 @@ class Standing(Run):
         self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, processes=processes))
         self._faults, self._backlog, self.before_load = True, False, lambda: None
         self._project, self.on_request = None, everything.on_request
+        self.on_load = everything.on_load
+        self.episodes = None
         self.context = SimpleNamespace(plan=self.plan, names=self.names, created=None, visible=VisibleRows())
         self.context.workers = SimpleNamespace(failures=Failures())
         self.folder, self._command = Path("/nowhere"), ""
