@@ -1,5 +1,6 @@
 """`battery --last-failed`, and the pages of earlier batteries; for an application on paper."""
 
+import json
 import os
 
 import pytest
@@ -28,10 +29,10 @@ def again(paper, **options):
 
 
 def until_failure(paper):
-    """Let a quick battery fail, and return the plans of its run up to the failed one."""
+    """Let a quick battery fail, and return the plans of its run up to the one after the failed one."""
     paper.battery(quick=True)
     [run] = [plans_of_run for plans_of_run in paper.runs if BAD in plans_of_run]
-    return run[: run.index(BAD) + 1]
+    return run[: run.index(BAD) + 2]
 
 
 def test_the_failed_plan_is_repeated_after_the_same_plans_until_it_passes(paper):
@@ -47,6 +48,12 @@ def test_the_failed_plan_is_repeated_after_the_same_plans_until_it_passes(paper)
 
 def test_damage_that_shows_one_plan_late_is_found_again(paper):
     paper.delay = 1
+    paper.battery(quick=True, jobs=1)
+    assert again(paper).headline.startswith("FAILED")
+
+
+def test_damage_that_is_placed_one_plan_early_is_found_again(paper):
+    paper.delay = -1
     paper.battery(quick=True, jobs=1)
     assert again(paper).headline.startswith("FAILED")
 
@@ -113,6 +120,9 @@ def test_all_plans_of_a_run_that_no_plan_explains_are_repeated(paper):
 def test_a_finding_without_a_time_is_that_of_the_only_plan_of_its_run(paper):
     paper.bad = ["commit-ahead"]
     paper.battery(quick=True)
+    record = json.loads((paper.folder / campaign.FILE).read_text())
+    record["cases_of"] = {run: ["commit-ahead"] for run in record["cases_of"]}  # as when the faults end early
+    (paper.folder / campaign.FILE).write_text(json.dumps(record))
     paper.placed = False
     assert again(paper).headline.startswith("FAILED: lost × 1 (no-rewind) first in commit-ahead;")
 

@@ -17,16 +17,17 @@ def last(folder: Path, name: str) -> CampaignRecord | None:
 
 
 def plans_to_repeat(record: CampaignRecord) -> list[str]:
-    """Return the plans that have failed, with those that came before them in their shared runs.
+    """Return the plans that have failed, with all that came before them in their shared runs and the next one.
 
-    Nothing has shown that such a plan fails alone: an earlier one may have used up the retries. Of a run that no single
-    plan explains, all are repeated. If that battery was itself a repeat, so are the plans that it did not get to.
+    Nothing has shown that such a plan fails alone: an earlier one may have used up the retries, and the next may have
+    killed an instance whose outputs were still in a buffer. Of a run that no single plan explains, all are repeated.
+    If that battery was itself a repeat, so are the plans that it did not get to.
     """
     plans = {plan for plan in record.repeats if record.outcomes[plan].status == "open"}
     for outcome in record.wrong:
         of_run = record.cases_of.get(outcome.run, [])
         if outcome.case in of_run:
-            plans.update(of_run[: of_run.index(outcome.case) + 1])
+            plans.update(of_run[: of_run.index(outcome.case) + 2])
         else:
             plans.update([outcome.case] if outcome.case in record.outcomes else of_run)
     return sorted(plans)
