@@ -79,7 +79,8 @@ def of_dependencies(context: FaultContext) -> Iterator[tuple[str, Written]]:
     for dependency in scenario.readable_dependencies:
         tables = context.workers.dependencies.scan(dependency)
         general = {table.name: general_name(context, table.name) for table in tables}
-        names = {own: name_in_dependency(dependency, name, general.values()) for own, name in general.items()}
+        taken = set(general.values())
+        names = {own: name_in_dependency(dependency, name, taken) for own, name in general.items()}
         names |= {scenario.outputs[name].params["table"]: name for name in scenario.outputs_in(dependency)}
         yield from ((general[table.name], table.renamed(names)) for table in tables)
 

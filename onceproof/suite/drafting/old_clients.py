@@ -6,11 +6,11 @@ A broker closes the connection at such a request, so the program would seem to w
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import apis
 
-# The name of each request, its oldest version in Kafka 4, and what a program cannot do without it.
+# The oldest version of each request in Kafka 4, and what a program cannot do without it.
 _OLDEST = {
-    apis.PRODUCE: ("Produce", 3, "write"),
-    apis.FETCH: ("Fetch", 4, "read"),
-    apis.OFFSET_COMMIT: ("OffsetCommit", 2, "commit"),
+    apis.PRODUCE: (3, "write"),
+    apis.FETCH: (4, "read"),
+    apis.OFFSET_COMMIT: (2, "commit"),
 }
 
 
@@ -18,7 +18,8 @@ def check(api: int, version: int) -> None:
     """Raise BadInput for a request that the brokers reject for its version."""
     if api not in _OLDEST:
         return
-    name, oldest, verb = _OLDEST[api]
+    name = apis.NAMES[api]
+    oldest, verb = _OLDEST[api]
     if version < oldest:
         raise BadInput(
             f"the program sends {name} v{version}, which Kafka 4 rejects (KIP-896), so it can {verb} nothing; "

@@ -27,7 +27,8 @@ def plans_to_repeat(record: CampaignRecord) -> list[str]:
     for outcome in record.wrong:
         of_run = record.cases_of.get(outcome.run, [])
         if outcome.case in of_run:
-            plans.update(of_run[: of_run.index(outcome.case) + 2])
+            next_index = of_run.index(outcome.case) + 1
+            plans.update(of_run[: next_index + 1])
         else:
             plans.update([outcome.case] if outcome.case in record.outcomes else of_run)
     return sorted(plans)

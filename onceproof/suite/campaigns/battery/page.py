@@ -11,7 +11,7 @@ from onceproof.report import pages
 from onceproof.report.table import Link, Table, markdown_text
 
 PAGE = "battery.md"
-_LEAVING = ("--quick", "--last-failed")
+_OPTIONS_THAT_LEAVE_PLANS = ("--quick", "--last-failed")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,8 +79,11 @@ class Battery:
         def skipped(by: SkippedBy) -> dict[str, str]:
             return {each.case: "; ".join(each.says) for each in outcomes if each.skipped_by == by}
 
+        def is_left_to_whole_battery(outcome: Outcome) -> bool:
+            return outcome.status == "open" or outcome.skipped_by in _OPTIONS_THAT_LEAVE_PLANS
+
         outcomes = record.outcomes.values()
-        left = [each.case for each in outcomes if each.status == "open" or each.skipped_by in _LEAVING]
+        left = [outcome.case for outcome in outcomes if is_left_to_whole_battery(outcome)]
         return cls(
             name=record.name,
             tried=[PlanResult.of(each) for each in outcomes if each.is_decided],
