@@ -16,7 +16,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import campaign
-from onceproof.harness.record.events import FaultBegins, FaultOutcome
+from onceproof.harness.record.events import Exited, FaultBegins, FaultOutcome
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Cause, Finding, InputRange, Limit, Reason, Results
 from onceproof.suite.campaigns.battery import plans as battery_plans
@@ -478,3 +478,15 @@ def test_inputs_that_were_sent_during_one_fault_and_read_again_at_the_next_belon
     commit = {"topics": [{"name": "input", "partitions": [{"partitionIndex": 0, "committedOffset": 10}]}]}
     unrecorded = [fetched(12, 4), request("OffsetCommit", at=23, body=commit)]  # not every Fetch is recorded
     assert suspects.Clock(unrecorded, Events(begun), "input").of_cause(wrong) == 23
+
+
+@pytest.mark.parametrize(("answered", "ended_at", "plan"), [(None, 20.5, 1), (18.5, 20.5, 0), (None, 29.0, 0)])
+def test_outputs_that_a_kill_finds_in_the_producer_are_lost_by_that_kill(answered, ended_at, plan):
+    begun = [FaultBegins(at=10.0 * nth, fault=f"{nth}-kill", name="kill", open_transactions=[]) for nth in (1, 2)]
+    killed = Exited(at=ended_at, source="worker-0", incarnation=1, code=-9)
+    commit = {"topics": [{"name": "input", "partitions": [{"partitionIndex": 0, "committedOffset": 10}]}]}
+    requests = [replace(request("Produce", at=18), answered=answered), request("OffsetCommit", at=19, body=commit)]
+    ranges = [InputRange(happened="dropped", topic="input", partition=0, first=4, last=9, inputs=6, fault="1-kill")]
+    lost = Finding(cls="lost", count=6, says="", ranges=ranges, reproduced=6)
+    clock = suspects.Clock(requests, Events([*begun, killed]), "input")
+    assert suspects.cells_of(lost, [10, 20], clock) == {plan}

@@ -12,12 +12,21 @@ from math import inf
 from typing import Any
 
 from onceproof.harness.record import apis, share_requests
-from onceproof.harness.record.events import Began, FaultBegins, Outcome, OutputMaintained, Stalled, WorkloadFailed
+from onceproof.harness.record.events import (
+    Began,
+    Exited,
+    FaultBegins,
+    Outcome,
+    OutputMaintained,
+    Stalled,
+    WorkloadFailed,
+)
 from onceproof.harness.record.history import Events
-from onceproof.harness.record.requests import Partition, Request, partition_entries
+from onceproof.harness.record.requests import Partition, Process, Request, partition_entries
 from onceproof.harness.record.results import Finding, InputRange, Results
 
 Sample = Mapping[str, Any]
+_BUFFERED_S = 5.0  # for which outputs are taken to wait in a producer after their offsets were committed
 
 
 class Clock:
@@ -33,6 +42,7 @@ class Clock:
         self._passed: dict[Partition, list[tuple[int, float]]] = {}
         self._ended_by_members: dict[Partition, list[tuple[int, int, float]]] = {}
         self._fetches = [each for each in requests if each.api == apis.FETCH]
+        self._unflushed = _ends_before_flush(requests, events)
         for each in requests:
             if each.api == apis.PRODUCE:
                 self._on_produce(each)
@@ -59,10 +69,12 @@ class Clock:
         """Return when inputs went wrong; None if that is not known.
 
         That is when the fault began during which they were sent, unless they were committed or read again later: the
-        inputs of one fault may still be on their way at the next.
+        inputs of one fault may still be on their way at the next. So may the outputs of inputs that were committed.
         """
         begun, place = self._begun.get(wrong.fault), (wrong.topic, wrong.partition)
         passed = [at for offset, at in self._passed.get(place, ()) if offset > wrong.last][:1]
+        if wrong.happened == "dropped":
+            passed = [self._unflushed.get(at, at) for at in passed]
         fetches = ((it.at, *pair) for it in self._fetches for pair in partition_entries(it.body))
         read = (at for at, of, entry in fetches if of == place and entry.get("fetchOffset", inf) <= wrong.first)
         return begun and max([begun, *passed, *read])
@@ -92,6 +104,22 @@ class Clock:
             return at
         source = sample.get("input")
         return self.of({"topic": self._input_topic, **source}) if source else None
+
+
+def _ends_before_flush(requests: Sequence[Request], events: Events) -> dict[float, float]:
+    """Return when a process ended, by the time of each late commit before which it had sent a Produce in vain."""
+    ends = {event.process: event.at for event in events.of(Exited)}
+    first_unanswered: dict[Process, float] = {}
+    found = {}
+    for request in requests:
+        worker, incarnation = request.process
+        ended_at = ends.get((f"worker-{worker}", incarnation), inf)
+        if request.api == apis.PRODUCE and request.answered is None:
+            first_unanswered.setdefault(request.process, request.at)
+        is_ahead = request.api == apis.OFFSET_COMMIT and first_unanswered.get(request.process, inf) < request.at
+        if is_ahead and ended_at - request.at < _BUFFERED_S:
+            found[request.at] = ended_at
+    return found
 
 
 def halts(events: Events) -> list[float]:
