@@ -56,21 +56,39 @@ def records(
         settings.setProperty(*setting)
     try:
         with kafka.clients.consumer.KafkaConsumer(settings) as consumer:
-            for place, (position, end) in ranges.items():
-                consumer.assign(jpype.java.util.List.of(assigned := kafka.common.TopicPartition(*place)))
-                consumer.seek(assigned, jpype.JLong(position))
-                deadline = time.monotonic() + _SILENCE_S
-                while position < end:
-                    for each in consumer.poll(jpype.java.time.Duration.ofMillis(_POLL_MS)):
-                        if each.offset() < end:
-                            yield _record(place, each)
-                    if position != (position := int(consumer.position(assigned))):
-                        deadline = time.monotonic() + _SILENCE_S
-                    elif time.monotonic() > deadline:
-                        raise DeadlineError(f"waited {_SILENCE_S:g} s for offset {position} of {place[0]}/{place[1]}")
+            found = _read_together(consumer, ranges)
     except jpype.JException as error:
         says = Redaction(connection.security).text(f"{error.getClass().getSimpleName()}: {error.getMessage()}")
         raise HarnessError(f"the topic {next(iter(ranges))[0]} cannot be read: {says}") from None
+    for place in ranges:
+        yield from found[place]
+
+
+def _read_together(consumer: Any, ranges: Mapping[Partition, tuple[int, int]]) -> dict[Partition, list[Record]]:
+    """All partitions share their fetches, since each change of the assignment costs several round trips."""
+    kafka = jpype.JPackage("org.apache.kafka")
+    unfinished = {place: kafka.common.TopicPartition(*place) for place in ranges}
+    positions = {place: first for place, (first, _) in ranges.items()}
+    found: dict[Partition, list[Record]] = {place: [] for place in ranges}
+    consumer.assign(jpype.java.util.ArrayList(list(unfinished.values())))
+    for place, assigned in unfinished.items():
+        consumer.seek(assigned, jpype.JLong(positions[place]))
+    deadline = time.monotonic() + _SILENCE_S
+    while unfinished:
+        if time.monotonic() > deadline:
+            topic, number = next(iter(unfinished))
+            raise DeadlineError(f"waited {_SILENCE_S:g} s for offset {positions[topic, number]} of {topic}/{number}")
+        polled = consumer.poll(jpype.java.time.Duration.ofMillis(_POLL_MS))
+        for place, assigned in list(unfinished.items()):
+            end = ranges[place][1]
+            found[place] += [_record(place, read) for read in polled.records(assigned) if read.offset() < end]
+            position = int(consumer.position(assigned))
+            if position != positions[place]:
+                positions[place] = position
+                deadline = time.monotonic() + _SILENCE_S
+            if position >= end:
+                consumer.pause(jpype.java.util.List.of(unfinished.pop(place)))
+    return found
 
 
 def _record(place: Partition, read: Any) -> Record:
