@@ -200,9 +200,14 @@ class Instances(WorkerSet):
         """Return what each instance waits for or has not sent, its last request, and its last error or line."""
         last, now = self.tracker.last_requests, time.monotonic()
         return "; ".join(
-            f"worker-{worker}: {last.awaited(worker, now)}, and {self._about_log(worker)}"
+            f"{self._title(worker)}: {last.awaited(worker, now)}, and {self._about_log(worker)}"
             for worker in self.incarnations.workers
         )
+
+    def _title(self, worker: int) -> str:
+        pipeline = self._names.pipeline
+        stage = f" ({pipeline.stage_of(worker).name})" if len(pipeline.stages) > 1 else ""
+        return f"worker-{worker}{stage}"
 
     def _about_log(self, worker: int) -> str:
         if self.incarnations.process(worker).log.stat().st_size:

@@ -13,14 +13,15 @@ _ERRORS = (
 )
 _OWN_WORDS = re.compile(r"^[^\s\[%{\d]")  # no stack frame, and no line of a logger
 _LOGGER = re.compile(r"^(TRACE|DEBUG|INFO|WARN|Traceback|Node\.js)")
+_COLOUR = re.compile(r"\x1b\[[\d;]*m")
 _NOTICE = re.compile(r"^%[4-7]\|")  # librdkafka's, below the level of errors; it writes some while the process ends
 
 
 def tail(log: Path) -> str:
-    """Return the end of a log."""
+    """Return the end of a log, without its colours."""
     with log.open("rb") as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - _TAIL_BYTES))
-        return file.read().decode(errors="replace")
+        return _COLOUR.sub("", file.read().decode(errors="replace"))
 
 
 def last_error(log: Path) -> str:

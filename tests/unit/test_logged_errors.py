@@ -30,6 +30,7 @@ KeyError: 'price'
         ("ValueError: skipped 3\ncannot handle input 4000\n", "cannot handle input 4000"),
         (f"cannot handle input 4000\n{PYTHON.splitlines()[-1]}\n", "cannot handle input 4000"),
         ("[main] INFO started\n", "[main] INFO started"),
+        ("12:00 \x1b[31mERROR\x1b[m disk is full\n12:01 INFO stopping\n", "12:00 ERROR disk is full"),
         ("\n", "(it printed nothing)"),
     ],
 )
