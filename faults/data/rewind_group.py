@@ -7,6 +7,7 @@
 
 All instances get SIGTERM. When the group is empty, its offsets are set back, and the instances start again. Kafka's
 transactions do not protect against this, so the fault needs `app.idempotent = true`, and inputs with `samples`.
+If the inputs are requests or SQL, the groups are rewound on the at-least-once topics between the programs.
 """
 
 from collections.abc import Iterator
@@ -27,6 +28,7 @@ from onceproof.harness.context.fault import (
     Scenario,
     until,
 )
+from onceproof.harness.episodes import promises
 
 
 class RewindGroupSpec(OfAllInstances):
@@ -44,8 +46,9 @@ class RewindGroupSpec(OfAllInstances):
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return why this pipeline has no offsets to rewind; empty if it has some."""
-        resumes = app and pipeline.claim.commits_offsets
-        return "" if resumes else f"name: {self.name}: allowed only if the application resumes from its group's offsets"
+        if app and (pipeline.claim.commits_offsets or (pipeline.takes_calls and pipeline.has_loops_or_chains)):
+            return ""
+        return f"name: {self.name}: allowed only if the application resumes from its group's offsets"
 
 
 class RewindGroup:
@@ -60,10 +63,11 @@ class RewindGroup:
         """Return how inputs are repeated."""
         return FaultTraits(repeats_inputs="rewound")
 
-    def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
+    def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield its plan."""
         does = "The application was stopped, and started again from earlier offsets."
-        yield plan(self.name, 234, {"at_s": 4}, suits=observed.pipeline.expectation.episodes, alone=True, does=does)
+        suits = observed.pipeline.expectation.episodes and bool(_rewound_topics(scenario, observed.pipeline))
+        yield plan(self.name, 234, {"at_s": 4}, suits=suits, alone=True, does=does)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RewindGroupSpec]) -> Recovery:
         """Begin to follow the history."""
@@ -80,10 +84,20 @@ class RewindGroup:
         return None if "rewound" in outcomes else "the group had committed no offset of an input"
 
 
+def _rewound_topics(scenario: Scenario, pipeline: Pipeline) -> set[str]:
+    """Return the input topics; without any, the topics between its programs on which records may come again."""
+    inputs = {source.location for source in pipeline.sources if source.traits.log and not source.preloaded}
+    if inputs or not pipeline.takes_calls:
+        return inputs
+    promised = promises.of_scenario(scenario)
+    between = set(pipeline.topics).intersection(pipeline.read_topics)
+    return {pipeline.location(name) for name in between if promised.guarantee(name) == "at-least-once"}
+
+
 def _rewind(context: FaultContext, group: str, records: int) -> str:
     """Return what became of a group. Raises AdminError while it has members."""
     admin = context.cluster.admin
-    topics = {source.location for source in context.names.pipeline.sources if not source.preloaded}
+    topics = _rewound_topics(context.plan.scenario, context.names.pipeline)
     committed = {place: offset for place, offset in admin.committed(group).items() if place[0] in topics and offset}
     if not committed:
         return "unchanged"

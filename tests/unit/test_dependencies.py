@@ -171,6 +171,24 @@ def test_events_are_repeated_only_if_idempotence_is_promised(name):
         assert (name in plans.suited(scenario.parse({**tables, "app": app}, where="app.toml"))) == is_promised
 
 
+@pytest.mark.parametrize(("guarantee", "is_rewound"), [("at-least-once", True), ("exactly-once", False)])
+def test_behind_an_api_a_group_is_rewound_on_a_topic_that_may_repeat(tmp_path, guarantee, is_rewound):
+    samples = tmp_path / "api.jsonl"
+    samples.write_text('{"method": "POST", "path": "/orders", "body": {"id": "A-1"}}\n')
+    stages = {
+        "api": {"command": ["true"], "reads": ["api"], "writes": ["placed"]},
+        "mailer": {"command": ["true"], "reads": ["placed"], "group": "mailer", "writes": ["mails"]},
+    }
+    tables = {
+        "name": "a",
+        "about": "b",
+        "app": {"stages": stages, "idempotent": True, "transactional": False},
+        "inputs": {"api": {"http": 8080, "samples": str(samples)}},
+        "outputs": {"placed": {"guarantee": guarantee}, "mails": {}},
+    }
+    assert ("rewind-group" in plans.suited(scenario.parse(tables, where="app.toml"))) == is_rewound
+
+
 @pytest.mark.parametrize(
     ("key", "renamed", "family"),
     [
