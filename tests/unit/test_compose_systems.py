@@ -103,7 +103,6 @@ def test_one_service_has_no_stages(service):
         (["orders", "orders"], {}, "--service: orders is given twice"),
         (list("abcde"), {}, "--service: given 5 times; allowed: one to four"),
         (["orders", "stock"], {}, "--service: stock; allowed: orders, "),
-        (["orders", "mailer"], {"instances": 2}, "--instances: allowed only with one --service"),
         (["orders", "mailer"], {"beside": ["mailer"]}, "app.compose.services: mailer; allowed: Pay_1, "),
     ],
 )

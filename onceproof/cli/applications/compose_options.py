@@ -77,8 +77,6 @@ def _check_options(options: argparse.Namespace, chosen: Sequence[str]) -> None:
         raise BadInput(f"--service: given {len(chosen)} times; allowed: one to four services")
     for name in (name for name in chosen if chosen.count(name) > 1):
         raise BadInput(f"--service: {name:.100} is given twice; allowed: each service once")
-    if len(chosen) > 1 and options.instances:
-        raise BadInput("--instances: allowed only with one --service; for several, set `instances` in the draft")
 
 
 def name_stages(chosen: Sequence[str], services: "Mapping[str, Service]") -> dict[str, str]:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.start import Start
 
 _GUARANTEES = ("exactly-once", "at-least-once", "at-most-once")
+_INSTANCES_MAX = 4
 _STAGE = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
 _STAGES = range(2, 5)
 # Those that mean nothing without a program.
@@ -88,9 +89,9 @@ def add(init: argparse.ArgumentParser) -> None:
     add_one(
         "--instances",
         type=int,
-        choices=range(1, 5),
-        help="how many instances of your program run at once (default: 2, or 1 if a trial run shows that two could "
-        "conflict)",
+        choices=range(1, _INSTANCES_MAX + 1),
+        help="how many instances of your program run at once (default: 2; 1 of each stage, or if a trial run shows "
+        "that two could conflict)",
     )
     add_one(
         "--port",
@@ -153,6 +154,11 @@ def start(options: argparse.Namespace) -> "Start":
     dependencies, apis = dependency_options.servers(options)
     stages = _stages(options)
     compose, services = compose_options.project(options)
+    if (options.instances or 1) * len(stages or services) > _INSTANCES_MAX:
+        raise BadInput(
+            f"--instances: {options.instances} of each of {len(stages or services)} programs; allowed: at most "
+            f"{_INSTANCES_MAX} in all, so set `instances` of single stages in the draft"
+        )
     return Start(
         command=tuple(command),
         env=env,
@@ -179,10 +185,8 @@ def _stages(options: argparse.Namespace) -> "tuple[tuple[str, Start], ...]":
     from onceproof.suite.drafting.start import Start
 
     given = getattr(options, "stage", [])
-    if given and (options.program or options.compose or options.instances):
-        raise BadInput(
-            "--stage: cannot be combined with a command after --, --compose or --instances; allowed: one way"
-        )
+    if given and (options.program or options.compose):
+        raise BadInput("--stage: cannot be combined with a command after -- or --compose; allowed: one way")
     stages = {}
     for text in given:
         name, _, line = text.partition("=")

@@ -65,7 +65,7 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     _environment(tables.of("app", "env"), start, seen)
     work = tables.of("workload")
     if is_system:
-        instances = 1 if start.stages else start.instances or 1 + (not why_alone)
+        instances = start.instances or (1 if start.stages or why_alone else 2)
         stages.describe(replace(seen, start=start), tables, instances)
     else:
         _instances(work, seen, why_alone)
