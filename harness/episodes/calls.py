@@ -2,7 +2,8 @@
 
     acknowledged   it has all of its effects, once
     rejected       it has none, or only such as a rejected sample has
-    unknown        after a time-out, a broken connection or a 5xx, it has all or none
+    unknown        after a time-out, a broken connection or a 5xx, it has all or none; of a batch that only goes to
+                   an at-least-once topic, it may have any part
 
 An episode ends at its first call that is not acknowledged, since its later steps would meet a state that nobody knows.
 """
@@ -72,6 +73,8 @@ class CallJudge:
             return Judged(differences=with_last, lengths=(copy.length,))
         if copy.ending == "rejected":
             found = self._of_rejected(copy, begun, without_last, is_whole=is_whole)
+        elif self._is_part_of_batch(begun, with_last):
+            found = self._of_batch(step, with_last)
         else:
             found = self._of_torn(step, begun, with_last, without_last)
         return Judged(differences=found, lengths=(step, copy.length))
@@ -164,6 +167,28 @@ class CallJudge:
             if responses and (is_forgettable or is_repeatable):
                 yield _open(responses[0], "unanswered")
                 return
+
+    def _is_part_of_batch(self, begun: set[str], with_last: Sequence[Difference]) -> bool:
+        """Return whether an at-least-once topic has only some records of a call, and each table follows suit."""
+        lacking = {difference.output for difference in with_last if difference.happened == "dropped"}
+        topics = begun.difference(self._tables)
+        has_cut_topic = any(self._promises.guarantee(topic) == "at-least-once" for topic in topics & lacking)
+        untouched = lacking.intersection(self._tables) - begun
+        may_follow = not untouched or self._promises.may_compensate  # from just the records that are missing
+        return has_cut_topic and lacking.issuperset(begun - topics) and may_follow
+
+    def _of_batch(self, step: int, with_last: Sequence[Difference]) -> list[Difference]:
+        """Its caller sends it again, which the topic allows. Any other output may or may not follow from the topic."""
+        written = (*self._standard.added_by(step), *self._standard.removed_by(step))
+        outputs = {effect.output for effect in written}.difference(self._standard.responses)
+        is_plain = len(outputs) == 1 and not self._standard.emptied and not self._standard.shares_rows
+        differences = []
+        for difference in with_last:
+            if difference.happened != "dropped" or difference.steps != (step,):
+                differences.append(difference)
+            elif not is_plain:
+                differences.append(in_doubt(difference, "part-of-batch"))
+        return differences
 
     def _of_torn(
         self, step: int, begun: set[str], with_last: Sequence[Difference], without_last: Sequence[Difference]

@@ -56,6 +56,8 @@ Doubt = Literal[
     "unanswered",
     "overtaken",
     "retry-refused",
+    "part-of-batch",
+    "other-response",
 ]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
@@ -139,7 +141,7 @@ class EpisodeJudge:
         if keeps_work or any(difference.doubt == "ends-otherwise" for difference in found):
             return [in_doubt(difference, "may-come") for difference in found]
         if any(difference.output in self._standard.responses for difference in found):
-            return [in_doubt(difference, "differs") for difference in found]
+            return [in_doubt(difference, "other-response") for difference in found]
         if all(difference.is_allowed for difference in found):
             found += self._of_links(expected.get(LINKS, []), actual.get(LINKS, []))
         return found
@@ -158,7 +160,7 @@ class EpisodeJudge:
             found = Difference(output=output, cls="wrong-aggregate", missing=(wanted,), extra=(response,))
             status = response.cells.get(STATUS, "")
             if output in self._standard.responses:
-                yield replace(found, cls="corrupted", doubt="differs")
+                yield replace(found, cls="corrupted", doubt="other-response")
             elif status == wanted.cells.get(STATUS, "") or wanted.cells[STATUS].startswith(_ABSENT):
                 yield self._under_guarantee(self._changed(found, length))
             elif status.startswith(_ABSENT):

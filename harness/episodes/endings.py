@@ -2,6 +2,7 @@
 
 [episodes.endings]
 "orders.status" = ["CANCELLED"]
+"api POST /events.body.error_code" = ["500"]    # a failure that is reported with the status 200
 """
 
 from collections import Counter
@@ -18,7 +19,7 @@ def is_allowed(differences: Iterable[Difference], promises: Promises) -> bool:
     return any(
         fnmatchcase(text, pattern)
         for difference in differences
-        if difference.doubt == "ends-otherwise"
+        if difference.doubt in ("ends-otherwise", "other-response")
         for name, text in _new_values(difference)
         for pattern in promises.endings.get(name, ())
     )

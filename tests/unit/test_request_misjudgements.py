@@ -108,7 +108,7 @@ def test_ids_of_what_exists_already_are_not_renamed(tmp_path):
 
 def test_an_id_that_two_requests_got_is_a_loss_only_if_records_are_missing(tmp_path):
     api = drafted(tmp_path, numbers_orders_in_memory, KNOWN_IDS, schema="")
-    assert api.findings("restart") == {("api POST /orders", "differs")}
+    assert api.findings("restart") == {("api POST /orders", "other-response")}
     assert ("orders", "lost") in api.findings("restart-and-drops")
 
 
@@ -468,3 +468,67 @@ def test_a_repeat_with_a_new_id_is_described_as_such():
     link = Effect(LINKS, "", json.dumps({"paid.value.id": "paid"}))
     difference = Difference(output="paid", cls="corrupted", extra=(link,), doubt="differs")
     assert "found: a further id in paid.value.id, as when a repeated record gets a new one" in words.example(difference)
+
+
+def batch_intake(*, stores):
+    def handle(world, request):
+        if stores == "first":
+            insert(world, request.body)
+        for line in ("a", "b", "c"):
+            if line == "b" and world.is_hit("drops"):
+                continue
+            world.produce("lines", request.body["id"], {"line": line})
+            if stores == "each":
+                insert(world, {**request.body, "id": f"{request.body['id']}-{line}"})
+            if stores in ("first", "each"):
+                world.commit()
+            if line == "a":
+                world.crash_at("kill")
+        if stores == "last":
+            insert(world, request.body)
+        return 200, None
+
+    return handle
+
+
+@pytest.mark.parametrize(
+    ("guarantee", "stores", "fault", "verdict"),
+    [
+        ("at-least-once", "nothing", "kill", "valid"),
+        ("at-least-once", "nothing", "drops", "invalid"),
+        ("exactly-once", "nothing", "kill", "invalid"),
+        ("at-least-once", "first", "kill", "invalid"),
+        ("at-least-once", "last", "kill", "invalid"),
+        ("at-least-once", "each", "kill", "unknown"),
+    ],
+)
+def test_a_batch_without_an_answer_may_be_written_in_part(tmp_path, guarantee, stores, fault, verdict):
+    api = drafted(tmp_path, batch_intake(stores=stores), ORDER, schema="" if stores == "nothing" else ORDERS)
+    description = api.folder / "chaos" / "app.toml"
+    description.write_text(description.read_text().replace('= "at-least-once"', f'= "{guarantee}"'))
+    assert api.verdict(fault) == verdict
+
+
+def test_a_failure_that_is_reported_with_the_status_200_can_be_allowed(tmp_path):
+    def handle(world, request):
+        if world.is_hit("refused"):
+            return 200, {"error": "refused"}
+        if not world.is_hit("drops"):
+            world.produce("placed", request.body["id"], request.body)
+        return 200, {"error": None}
+
+    api = drafted(tmp_path, handle, ORDER, schema="")
+    assert api.findings("refused") == {("api POST /orders", "other-response"), ("placed", "other-response")}
+    add_to_description(api, '[episodes.endings]\n"api POST /orders.body.error" = ["refused"]')
+    assert api.verdict("refused") == "valid"
+    assert api.verdict("drops") == "invalid"
+
+
+def test_a_field_key_is_renamed_at_once_and_a_partition_never(tmp_path):
+    def handle(world, request):
+        world.produce("placed", request.body["key"], request.body)
+        return 200, None
+
+    api = Api(tmp_path, "", handle)
+    assert api.draft('POST /records\n\n{"key": "milk", "partition": 1}\n')["inputs"]["api"]["rename"] == ["value.key"]
+    assert api.verdict() == "valid"

@@ -64,6 +64,19 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
         code="retry-refused",
         says="the request has had no effect, and yet its retry was rejected, as if its idempotency key were used up",
     ),
+    "part-of-batch": Reason(
+        kind="indeterminate",
+        code="unanswered-requests",
+        says="a request without an answer has written only some of its records, which is right if its caller sends "
+        "the batch again; use samples with one record in each request, or promise exactly-once for that topic",
+    ),
+    "other-response": Reason(
+        kind="indeterminate",
+        code="other-ending",
+        says="the response to a request differs, so it may not be acknowledged; if a field of the response reports a "
+        'failure, list its value in [episodes.endings], as in "api POST /orders.body.error" = ["*"]; waive a field of '
+        "the response only if it reports none",
+    ),
     "differs": Reason(
         kind="indeterminate",
         code="other-ending",

@@ -20,6 +20,8 @@ from onceproof.suite.drafting.questions import Question, Setting, waiver
 
 _INDEPENDENT = (Setting(("episodes",), "independent", True),)
 _FIELDS_MAX = 4  # with more, it is no longer the same row with some fields changed
+_OFFSETS = "Kafka's offsets differ in this way."
+_OFFSETS_OR_QUERY = f"{_OFFSETS} If it is a window or a total across keys, a query could check it."
 _QUERY = 'Describe the outputs with a query instead, as the manual does under "When episodes do not fit".'
 
 
@@ -103,12 +105,12 @@ def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> 
     fields = sorted({name for difference in differences for name in words.waivers_for(difference)} - {output})
     options = [[name] for name in fields[:_FIELDS_MAX]]
     options += [fields] if 1 < len(fields) <= _FIELDS_MAX else []
+    hint = _OFFSETS if any(found.name == output and found.answers for found in load.last) else _OFFSETS_OR_QUERY
     for names in [*options, [output]]:
         patterns = [name if "*" in output else escape(name) for name in names]
         question = Question(
             name=names[0],
-            text=f"Is that intended, so that {' and '.join(names)} cannot be compared? Stored offsets differ in this "
-            "way. If it is a window or a total across keys, a query could check it.",
+            text=f"Is that intended, so that {' and '.join(names)} cannot be compared? {hint}",
             if_yes=[waiver(pattern, "It differs between episodes without faults.") for pattern in patterns],
         )
         yield question, replace(promises, waivers=[*promises.waivers, *patterns])

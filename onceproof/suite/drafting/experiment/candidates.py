@@ -30,6 +30,7 @@ class Candidates:
             field: values
             for field, values in columns.items()
             if not any(is_time(value) or (_FRACTION.fullmatch(value) and not is_key(field)) for value in values)
+            and _name_of(field) != "partition"  # a proxy would wait for a partition that does not exist
             and can_send(frozenset([field]))
         }
         self._known = known
@@ -80,7 +81,9 @@ class Candidates:
         has_digits = all(_CODE.fullmatch(value) for value in values)
         if len(set(values)) == 1 < len(values):  # a tenant, a version or the name of a type
             return has_digits and is_named_id(field[1]) and not _SMALL.fullmatch(values[0])
-        return is_named_id(field[1]) or (has_digits and not all(value.lstrip("-").isdecimal() for value in values))
+        if is_named_id(field[1]) or _name_of(field) == "key":
+            return True
+        return has_digits and not all(value.lstrip("-").isdecimal() for value in values)
 
     def _joined(self, values: Callable[[Fields], set[str]]) -> list[Fields]:
         classes: list[tuple[Fields, set[str]]] = []
@@ -90,6 +93,10 @@ class Candidates:
             joined = part.union(*(fields for fields, _ in related)), own.union(*(texts for _, texts in related))
             classes = [*(known for known in classes if known not in related), joined]
         return [fields for fields, _ in classes]
+
+
+def _name_of(field: Field) -> str:
+    return field[1].rpartition(".")[2]
 
 
 def is_key(field: Field) -> bool:
