@@ -56,12 +56,18 @@ def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
     of_tables = sorted(numbered_columns(outputs, items) & texts.keys())
     responses = [output.name for output in outputs if output.answers == "writes"]
     of_responses = [column for column in sorted(pairs) if column[0] in responses and _is_new(column, pairs[column])]
+    sequences = {(output.name, column) for output in outputs for column in output.numbered}
     found: dict[Column, Column] = {}
     for column, values in texts.items():
-        is_clear = min(map(int, values)) > _UNMISTAKABLE or _is_named_id(column) or column[0] in responses
+        is_large = min(map(int, values)) > _UNMISTAKABLE
+        is_clear = is_large or _is_named_id(column) or column[0] in responses
+        tables = _having(values, of_tables, texts)
+        if len(values) > 1 and is_large and len(tables) > 1 and len(sequences.intersection(tables)) <= 1:
+            # Other tables have copied the key, as a consumer's row of the same order does.
+            found[column] = max(tables, key=lambda ids: (ids in sequences, len(texts[ids])))
+            continue
         if len(values) < 2 or column in of_tables:
             continue
-        tables = _having(values, of_tables, texts)
         kept_up = [ids for ids in tables if _keeps_up(values, texts[ids])]
         named = [ids for ids in (tables if is_clear else kept_up) if _names(column, ids)]
         is_shared = all(episode == SHARED for episode, _ in pairs[column])

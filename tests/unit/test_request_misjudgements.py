@@ -532,3 +532,18 @@ def test_a_field_key_is_renamed_at_once_and_a_partition_never(tmp_path):
     api = Api(tmp_path, "", handle)
     assert api.draft('POST /records\n\n{"key": "milk", "partition": 1}\n')["inputs"]["api"]["rename"] == ["value.key"]
     assert api.verdict() == "valid"
+
+
+def test_a_number_that_other_tables_take_as_their_key_is_one_id(tmp_path):
+    def handle(world, request):
+        order = world.memory["last"] = world.memory.get("last", 800_000) + 1
+        world.sql("INSERT INTO orders VALUES (?, 'NEW')", order)
+        if not world.is_hit("no-invoice"):
+            world.sql("INSERT INTO invoices VALUES (?, 'OPEN')", order)
+        world.produce("placed", None, {"id": order, **request.body})
+        return 200, None
+
+    schema = "CREATE TABLE orders (id int PRIMARY KEY, status text); CREATE TABLE invoices (id int PRIMARY KEY, s text)"
+    api = drafted(tmp_path, handle, 'POST /orders\n\n{"customerId": "c-17"}\n', schema=schema)
+    assert api.verdict() == "valid"
+    assert api.findings("no-invoice") == {("invoices", "lost")}
