@@ -27,15 +27,15 @@ _DECODER = json.JSONDecoder(parse_float=Decimal)
 class Call:
     """A step that waits for an answer, at its `position` in its file, from 1. `sample` is as that file has it.
 
-    Calls of one kind have the same `name`, such as `POST /orders/:id/pay`. It `refers_to` the positions of those whose
-    answers it needs.
+    Calls of one kind have the same `name`, such as `POST /orders/:id/pay`. It `refers_to` those whose answers it
+    needs, by their inputs and positions.
     """
 
     position: int
     name: str
     sample: Any
     only_reads: bool = False
-    refers_to: frozenset[int] = frozenset()
+    refers_to: frozenset[tuple[str, int]] = frozenset()
     is_sql: bool = False
     rolls_back: bool = False
 

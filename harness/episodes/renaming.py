@@ -101,7 +101,7 @@ class Renaming:
 
     def _ids_of_call(self, step: Step) -> set[object]:
         assert step.call is not None
-        answers = ((step.source, position) for position in (step.call.position, *step.call.refers_to))
+        answers = ((step.source, step.call.position), *step.call.refers_to)
         return {*answers, *(value for _, value in self._renamed_in(step))}
 
     def renames_in(self, step: Step, *parts: str) -> bool:

@@ -3,11 +3,12 @@
     POST /accounts/17/payments?mode=card   {"cents": 250}        path.accounts_id, query.mode, value.cents
 
 A text may refer to the response to an earlier request of its file, as `{{1.body.id}}` and `{{1.headers.location}}` do,
-or to a secret, as `{env:TOKEN}` does. Such a text is never renamed.
+to that of an earlier input, as `{{stock-api.1.body.id}}` does, or to a secret, as `{env:TOKEN}` does. Such a text is
+never renamed.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
@@ -17,7 +18,11 @@ from onceproof.harness.episodes.fields import Call, Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.model.stores.databases import variables_in
 
-REFERENCE = re.compile(r"\{\{(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}")
+INPUT_NAME = r"[A-Za-z][\w-]*"
+REFERENCE = re.compile(
+    rf"\{{\{{(?:(?P<input>{INPUT_NAME})\.)?"
+    r"(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}"
+)
 READING_METHODS = ("GET", "HEAD")
 _PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
 _VERSION = re.compile(r"v[0-9.]+(?:(?:alpha|beta)[0-9]*)?")
@@ -25,6 +30,7 @@ _ID_SEGMENT = re.compile(rf"(?!{_VERSION.pattern}$).*[0-9@].*")
 _NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
 _SECRET_MIN = 4  # a shorter text occurs by chance
 _FORM = "application/x-www-form-urlencoded"
+Responses = Mapping[tuple[str, int], Any]  # the `headers` and the `body` of each, by its input and its position
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -95,14 +101,19 @@ def _as_step(source: str, request: Request, position: int) -> Step:
         "headers": {name: text for name, text in request.headers.items() if name not in _NOT_FIELDS},
         "value": _parameters(request.body) if is_form(request) else request.body,
     }
+    references = REFERENCE.finditer(f"{request} {request.headers}")
     call = Call(
         position=position,
         name=f"{request.method} {general}",
         only_reads=request.method in READING_METHODS,
         sample=request,
-        refers_to=frozenset(int(found["request"]) for found in REFERENCE.finditer(f"{request} {request.headers}")),
+        refers_to=frozenset(_target(reference, source) for reference in references),
     )
     return Step(source=source, record=_with_templates(record), call=call)
+
+
+def _target(reference: re.Match[str], source: str) -> tuple[str, int]:
+    return reference["input"] or source, int(reference["request"])
 
 
 def _segment(text: str) -> str:
@@ -138,12 +149,11 @@ def _with_templates(content: Any) -> Any:
     return _Fixed(content) if isinstance(content, str) and _PLACEHOLDER.search(content) else content
 
 
-def of_record(sample: Request, record: Mapping[str, Any], responses: Mapping[int, Any]) -> Request:
-    """Return a sample with the fields of a copy, and with the values of earlier responses. Raises MissingReference.
-
-    `responses` has the `headers` and the `body` of each, by the position of its request.
-    """
-    filled = _filled(record, responses)
+def of_record(step: Step, record: Mapping[str, Any], responses: Responses) -> Request:
+    """Return a sample with the fields of a copy, and with the values of earlier responses. Raises MissingReference."""
+    assert step.call is not None
+    sample: Request = step.call.sample
+    filled = _filled(record, lambda reference: _look_up(reference, responses.get(_target(reference, step.source))))
     first, *others = map(str, filled["path"].values())
     link = urlsplit(first)  # a Location, whose host is never used
     path = "/".join([link.path, *map(_quoted, others)])
@@ -164,20 +174,20 @@ def _encoded(parameters: Mapping[str, Any]) -> str:
     return urlencode(parameters, doseq=True, safe=":{}")
 
 
-def _filled(content: Any, responses: Mapping[int, Any]) -> Any:
+def _filled(content: Any, look_up: Callable[[re.Match[str]], Any]) -> Any:
     if isinstance(content, Mapping):
-        return {name: _filled(member, responses) for name, member in content.items()}
+        return {name: _filled(member, look_up) for name, member in content.items()}
     if isinstance(content, list):
-        return [_filled(member, responses) for member in content]
+        return [_filled(member, look_up) for member in content]
     if not isinstance(content, str):
         return content
     if whole := REFERENCE.fullmatch(content):
-        return _look_up(whole, responses)
-    return REFERENCE.sub(lambda found: str(_look_up(found, responses)), content)
+        return look_up(whole)
+    return REFERENCE.sub(lambda found: str(look_up(found)), content)
 
 
-def _look_up(reference: re.Match[str], responses: Mapping[int, Any]) -> Any:
-    value = responses.get(int(reference["request"]))
+def _look_up(reference: re.Match[str], response: Any) -> Any:
+    value = response
     for name in reference["path"].split("."):
         if isinstance(value, Mapping):
             value = value.get(name)

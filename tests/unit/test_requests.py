@@ -28,6 +28,7 @@ from onceproof.suite.drafting.offers import Offers
 from onceproof.suite.drafting.start import Start
 from onceproof.verifiers.causes import attribution
 from onceproof.verifiers.evidence.episode_calls import first_program
+from onceproof.workloads.episodes import script
 from onceproof.workloads.episodes.http_callee import HttpCallee
 from onceproof.workloads.request_files.refusals import FILE_BYTES_MAX, REQUESTS_MAX
 from tests.simulated_api import ApiWorld
@@ -44,7 +45,8 @@ def step_of(path, body=None, *, method="POST", headers=()):
 
 def copy_of(step, *renamed, responses=()):
     renaming = Renaming([step], [("api", path) for path in renamed], TOKEN)
-    return requests.of_record(step.call.sample, renaming.copy(step, 0, {}), dict(responses))
+    of_api = {("api", position): response for position, response in dict(responses).items()}
+    return requests.of_record(step, renaming.copy(step, 0, {}), of_api)
 
 
 def test_the_path_the_query_the_headers_and_the_body_have_fields():
@@ -90,9 +92,21 @@ def test_references_are_filled_and_a_whole_one_keeps_its_type():
     step = step_of("/carts/{{1.body.id}}/pay", body)
     cart = {"body": {"id": 7, "items": [{"sku": "tea"}, {"sku": "milk"}]}}
     sent = copy_of(step, responses={1: cart, 2: {"headers": {"location": "/offers/o%201/?page=2"}}})
-    assert step.call.refers_to == {1, 2}
+    assert step.call.refers_to == {("api", 1), ("api", 2)}
     assert sent.path == "/carts/7/pay"
     assert sent.body == {"cart": 7, "note": "for milk", "offer": "o 1"}
+
+
+def test_a_request_can_use_an_id_from_an_earlier_input(tmp_path):
+    (tmp_path / "orders.http").write_text('POST /orders\n\n{"product": "{{stock-api.1.body.id}}"}\n')
+    [order] = requests.as_steps("orders-api", script.read_requests(tmp_path / "orders.http").requests)
+    [product] = requests.as_steps("stock-api", [Request(method="POST", path="/products", headers={})])
+    responses = {("stock-api", 1): {"body": {"id": 7}}, ("orders-api", 1): {"body": {"id": 8}}}
+    assert requests.of_record(order, order.record, responses).body == {"product": 7}
+    assert Renaming([product, order], [], TOKEN).follows() == [[], [0]]
+    script.check_references([product, order])
+    with pytest.raises(BadInput, match="request 1 of orders-api refers to request 1 of stock-api; allowed: an earlier"):
+        script.check_references([order, product])
 
 
 def test_references_and_secrets_are_never_renamed():

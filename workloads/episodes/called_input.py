@@ -21,7 +21,7 @@ from onceproof.workloads.processes.streams import Stream
 
 @dataclass(kw_only=True)
 class Session:
-    """The calls of one episode. `responses` has those to each input, by the positions of their calls.
+    """The calls of one episode. `responses` has their responses, by input and position.
 
     It `is_of_samples` if they are sent as they are, before anything says what is to be renamed.
     """
@@ -29,7 +29,7 @@ class Session:
     renaming: Renaming
     episode: int
     variants: Mapping[int, int]
-    responses: dict[str, dict[int, Any]] = field(default_factory=dict)
+    responses: dict[tuple[str, int], Any] = field(default_factory=dict)
     is_of_samples: bool = False
     noted_reads: set[tuple[str, int]] = field(default_factory=set)
 
@@ -107,14 +107,14 @@ class CalledInput:
 
     def _prepare(self, step: Step, session: Session) -> Any:
         record = session.renaming.copy(step, session.episode, session.variants)
-        return self._callee.prepare(step, record, session.responses.get(step.source, {}))
+        return self._callee.prepare(step, record, session.responses)
 
     def _keep(self, step: Step, session: Session, result: Result) -> None:
         assert step.call is not None
         reply = result.reply
         if result.ending:
             return
-        session.responses.setdefault(step.source, {})[step.call.position] = reply.content
+        session.responses[step.source, step.call.position] = reply.content
         if step.call.only_reads:
             return
         if reply.worker is not None:

@@ -14,6 +14,7 @@ from typing import Any, Literal, Protocol
 
 from onceproof.harness.episodes.copies import Ending
 from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.requests import Responses
 
 Disturbance = Literal["", "hang-up", "repeat", "late-commit"]
 AT_ONCE_MAX = 16
@@ -44,7 +45,7 @@ class Reply:
 class Callee(Protocol):
     """What takes the calls of an input. Its methods are called from several threads."""
 
-    def prepare(self, step: Step, record: Mapping[str, Any], responses: Mapping[int, Any], /) -> Any:
+    def prepare(self, step: Step, record: Mapping[str, Any], responses: Responses, /) -> Any:
         """Return the call for the renamed record of a step. Raises MissingReference."""
         ...
 

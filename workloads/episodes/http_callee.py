@@ -41,10 +41,9 @@ class HttpCallee:
         self._state = state
         self._timeout_s = timeout_s
 
-    def prepare(self, step: Step, record: Mapping[str, Any], responses: Mapping[int, Any]) -> Request:
+    def prepare(self, step: Step, record: Mapping[str, Any], responses: requests.Responses) -> Request:
         """Return the request of a step, still without its secrets. Raises MissingReference."""
-        assert step.call is not None
-        return requests.of_record(step.call.sample, record, responses)
+        return requests.of_record(step, record, responses)
 
     def attempt(self, call: Request, turn: int, *, hang_up_s: float | None = None) -> Reply:
         """Send a request to the first instance, from the one whose turn it is, that accepts a connection."""

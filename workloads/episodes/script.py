@@ -31,7 +31,24 @@ def read_renaming(sources: Sequence[Source], first_id: int) -> Renaming:
     """Return the samples of the sources that have some, with the fields to rename. Raises BadInput."""
     sampled = [source for source in sources if source["samples"]]
     steps = [step for source in sampled for step in _read_steps(source)]
+    check_references(steps)
     return Renaming(steps, [(source["name"], path) for source in sampled for path in source["rename"]], first_id)
+
+
+def check_references(steps: Sequence[Step]) -> None:
+    """Raise BadInput if a request refers to the response to one that does not come before it."""
+    earlier: dict[str, int] = {}
+    for step in steps:
+        if step.call is None or step.call.is_sql:
+            continue
+        for source, position in sorted(step.call.refers_to):
+            if position > earlier.get(source, 0):
+                allowed = ", ".join(f"1 to {last} of {name}" for name, last in earlier.items()) or "none here"
+                raise BadInput(
+                    f"request {step.call.position} of {step.source} refers to request {position} of {source:.100}; "
+                    f"allowed: an earlier request ({allowed})"
+                )
+        earlier[step.source] = step.call.position
 
 
 def _read_steps(source: Source) -> list[Step]:

@@ -81,7 +81,7 @@ class Sender:
         finished: Callable[[Copy], None],
         timestamp_ms: int,
         called: Mapping[str, CalledInput] | None = None,
-        responses: dict[str, dict[int, Any]] | None = None,
+        responses: dict[tuple[str, int], Any] | None = None,
     ) -> None:
         self._called = called or {}
         self._responses = responses

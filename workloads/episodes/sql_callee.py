@@ -30,7 +30,7 @@ class SqlCallee:
     def __init__(self, url: str) -> None:
         self._url = url
 
-    def prepare(self, step: Step, record: Mapping[str, Any], _responses: Mapping[int, Any], /) -> Statements:
+    def prepare(self, step: Step, record: Mapping[str, Any], _responses: object, /) -> Statements:
         """Return the statements of a step."""
         assert step.call is not None
         return transactions.of_records(step.call.sample, [record])

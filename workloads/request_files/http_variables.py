@@ -10,10 +10,10 @@ from urllib.parse import quote
 
 from onceproof.workloads.request_files import http_dynamic, http_scripts
 from onceproof.workloads.request_files.http_blocks import Block, Line
-from onceproof.workloads.request_files.placeholders import ENVIRONMENT, PLACEHOLDER, reference
+from onceproof.workloads.request_files.placeholders import ENVIRONMENT, NUMBERED, PLACEHOLDER, reference
 from onceproof.workloads.request_files.refusals import BODY_BYTES_MAX, Refusal
 
-_VARIABLE = re.compile(r"\{\{ *+(%?(?:[^\W\d]|\$)[^{}\n]*+)\}\}")
+_VARIABLE = re.compile(rf"(?!{NUMBERED})" + r"\{\{ *+(%?(?:[^\W\d]|\$)[^{}\n]*+)\}\}")
 _OF_RESPONSE = re.compile(r"([\w-]+)\.response\.(.*)")
 _OF_BODY = re.compile(rf"body(?:\.\*|(?:\.\$)?({http_scripts.STEPS}))")
 _OF_HEADER = re.compile(r"headers\.([\w-]+)")

@@ -2,14 +2,14 @@
 
 import re
 
-from onceproof.harness.episodes.requests import REFERENCE
+from onceproof.harness.episodes.requests import INPUT_NAME, REFERENCE
 from onceproof.workloads.request_files.refusals import Refusal
 
 # Wider than REFERENCE, so that a misspelt reference is refused and not sent as text.
-NUMBERED = r"\{\{\d{1,9}\.[A-Za-z][^{}\n\"]*\}\}"
+NUMBERED = rf"\{{\{{(?:{INPUT_NAME}\.(?=\d+\.(?:body|headers)))?" + r"\d{1,9}\.[A-Za-z][^{}\n\"]*\}\}"
 ENVIRONMENT = r"\{env:\w+\}"
 PLACEHOLDER = re.compile(f"{NUMBERED}|{ENVIRONMENT}")
-_ALLOWED = "{{N.body}}, {{N.body.FIELD.FIELD}}, {{N.headers.NAME}}"
+_ALLOWED = "{{N.body}}, {{N.body.FIELD.FIELD}}, {{N.headers.NAME}}, {{INPUT.N.body.FIELD}}"
 
 
 def reference(number: int, *steps: str) -> str:
@@ -20,8 +20,9 @@ def reference(number: int, *steps: str) -> str:
 def check_references(text: str, number: int) -> None:
     """Raise Refusal if a text of request `number` has a malformed reference, or one that does not point back."""
     for found in re.findall(NUMBERED, text):
-        if not REFERENCE.fullmatch(found):
+        parts = REFERENCE.fullmatch(found)
+        if not parts:
             raise Refusal(f"a reference is malformed; allowed: {_ALLOWED}")
-        target = int(found[2:].partition(".")[0])
-        if not 1 <= target < number:
+        target = int(parts["request"])
+        if not parts["input"] and target >= number:
             raise Refusal(f"request {number} refers to request {target}; allowed: an earlier request, counted from 1")

@@ -104,7 +104,8 @@ def _only_port(exchanges: Sequence[Exchange]) -> int | None:
         if port and exchange.port and exchange.port != port:
             raise BadInput(
                 f"{exchange.where}: this request goes to port {exchange.port}, an earlier one to port {port}; "
-                "allowed: one port, so make one file for each program"
+                "allowed: one port, so make one file for each program and give each as --sample STAGE=FILE; a later "
+                "file gets an id from an earlier one with {{STAGE-api.1.body.id}}"
             )
         port = port or exchange.port
     return port

@@ -82,7 +82,7 @@ class Rig:
         self.statuses: list[int] = []
         self.failures: Sequence[str] = ()
         self._streams: dict[str, Stream] = {}
-        self._responses: dict[str, dict[int, Any]] = {}
+        self._responses: dict[tuple[str, int], Any] = {}
         self._news: News | None = None
 
     def can_send(self, renaming: Renaming) -> bool:
@@ -131,7 +131,7 @@ class Rig:
         renaming: Renaming,
         copies: Sequence[Copy],
         first_step: int = 0,
-        responses: dict[str, dict[int, Any]] | None = None,
+        responses: dict[tuple[str, int], Any] | None = None,
     ) -> Sender:
         """Return a sender that has begun these episodes, with the timestamps of the steps from `first_step` on."""
         script = Script(renaming, self._sources)
