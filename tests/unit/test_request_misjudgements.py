@@ -15,6 +15,7 @@ from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.effect import LINKS, Effect
 from onceproof.harness.episodes.requests import Request
 from onceproof.suite.drafting.experiment.conduct import Load
+from onceproof.verifiers.evidence.episode_findings import time_of_range
 from onceproof.workloads.episodes import sender
 from onceproof.workloads.episodes.http_callee import HttpCallee
 from tests.simulated_api import Api, Crash
@@ -547,3 +548,9 @@ def test_a_number_that_other_tables_take_as_their_key_is_one_id(tmp_path):
     api = drafted(tmp_path, handle, 'POST /orders\n\n{"customerId": "c-17"}\n', schema=schema)
     assert api.verdict() == "valid"
     assert api.findings("no-invoice") == {("invoices", "lost")}
+
+
+def test_requests_that_are_lost_during_several_faults_belong_to_the_first():
+    refused_from_10 = [9.9, 11.0, 12.5, 14.2]  # the next fault begins at 14
+    assert 10 < time_of_range(refused_from_10, are_calls=True) < 14
+    assert time_of_range([9.9, 10.1], are_calls=True) == 10.1

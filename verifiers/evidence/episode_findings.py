@@ -32,6 +32,7 @@ _SAYS: Mapping[Class, str] = {
 }
 _MODES = {"burst": "in one burst", "paced": "step by step", "spread": "step by step, over several partitions"}
 _ROWS_MAX = 12
+_UNDER_WAY_S = 2.0  # by which a call may have begun before the fault that hits it
 
 
 def of_outcome(tables: Tables, episodes: StoredEpisodes, proved: Outcome) -> list[Finding]:
@@ -178,7 +179,7 @@ class _Teller:
             runs[-1].append((index, offset, began))
         for run in runs:
             source, partition = self._tables.pipeline.source_at(run[0][0])
-            sent_at = max(began for *_, began in run)
+            sent_at = time_of_range([began for *_, began in run], are_calls=source.traits.called)
             begun = [fault for fault in self._faults if fault[1] <= sent_at] or self._faults[:1]
             yield InputRange(
                 happened=happened,
@@ -189,3 +190,8 @@ class _Teller:
                 inputs=len(run),
                 fault=begun[-1][0] if begun else "",
             )
+
+
+def time_of_range(sent_at: Sequence[float], *, are_calls: bool) -> float:
+    """Return when consecutive inputs were hit. Calls that go on failing into the next fault belong to the first."""
+    return min(max(sent_at), min(sent_at) + _UNDER_WAY_S) if are_calls else max(sent_at)
