@@ -27,7 +27,7 @@ SkippedBy = Literal[
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
 _TOLD_MAX = 2  # kinds of finding in a headline
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
-_WORDS = {"not-reached": "not reached", "open": "not decided"}
+_WORDS = {"not-reached": "not reached", "open": "left open"}
 
 
 @dataclass(frozen=True, kw_only=True)

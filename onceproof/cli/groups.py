@@ -20,6 +20,12 @@ REPLACED: Mapping[str, str] = {
     "completion": "setup --completion",
 }
 OTHERS = "other commands"
+_EXAMPLE = """
+example:
+  # Describe your service from ten of its input records, and test it
+  onceproof init chaos --sample orders.jsonl -- java -jar billing.jar
+  onceproof battery chaos/app.toml --quick
+"""
 
 
 def by_task(parser: argparse.ArgumentParser) -> dict[str, list[argparse.Action]]:
@@ -44,4 +50,4 @@ def format_help(parser: argparse.ArgumentParser) -> str:
         formatter.add_arguments(actions)
         formatter.end_section()
     formatter.add_text(parser.epilog)
-    return formatter.format_help()
+    return formatter.format_help() + _EXAMPLE

@@ -28,10 +28,19 @@ def subcommands(of):
 def test_every_command_is_listed_once_under_its_task(capsys):
     sections = re.findall(r"^(\S.*):\n((?:  .*\n)+)", printed(capsys), re.MULTILINE)
     listed = {heading: re.findall(r"^  ([a-z]+)", lines, re.MULTILINE) for heading, lines in sections}
-    assert listed == {task: names.split() for task, names in groups.GROUPS.items()} | {"options": []}
-    assert sorted(name for names in (*listed.values(), groups.REPLACED) for name in names) == sorted(
+    others = {"options": [], "example": ["onceproof", "onceproof"]}
+    assert listed == {task: names.split() for task, names in groups.GROUPS.items()} | others
+    assert sorted(name for names in (*map(listed.get, groups.GROUPS), groups.REPLACED) for name in names) == sorted(
         subcommands(parser()).choices
     )
+
+
+def test_the_main_help_ends_with_an_example_that_parses():
+    lines = parser().format_help().partition("\nexample:\n")[2].splitlines()
+    commands = [line.split()[1:] for line in lines if not line.lstrip().startswith("#")]
+    assert [words[0] for words in commands] == ["init", "battery"]
+    for words in commands:
+        parse(words)
 
 
 def test_a_command_without_a_task_is_not_hidden():
