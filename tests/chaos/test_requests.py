@@ -3,6 +3,7 @@
 import json
 import shutil
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -148,3 +149,18 @@ def test_a_mistake_is_found_and_its_fix_passes(tmp_path, arguments, plan, findin
     description = draft / "app.toml"
     description.write_text(description.read_text().replace(*fix))
     assert battery(draft, plan).startswith("PASSED")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_init_waits_for_a_slow_relay_beside_a_consumer(tmp_path):
+    shop = shutil.copytree(SHOP, tmp_path / "shop")
+    relay = shop / "outbox.py"
+    relay.write_text(relay.read_text().replace("pause_s=0.05", "pause_s=14"))
+    consumer = f"--stage=reader=python {Path(__file__).with_name('forwards.py')} {{bootstrap}} paid"
+    arguments = ["--sample=orders.http", "--yes=*.repeats", consumer, "--stage=api=python with_outbox.py"]
+    done = onceproof(shop, "init", shop / "chaos", *arguments)
+    assert done.returncode == 0, done.stdout + done.stderr
+    drafted = tomllib.loads((shop / "chaos" / "app.toml").read_text())
+    assert drafted["app"]["stages"]["api"]["writes"] == ["placed", "orders"]
+    assert drafted["episodes"]["settle_s"] > 14

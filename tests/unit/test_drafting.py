@@ -297,3 +297,10 @@ def test_an_effect_of_the_samples_that_comes_among_those_of_the_copies_is_late(r
 
 def test_an_id_in_angle_brackets_is_no_xml():
     assert list_fields({"key": "<m17@example.com>"}) == [("key", "<m17@example.com>")]
+
+
+def test_a_program_that_stops_at_poison_is_asked_whether_its_input_has_any(service):
+    service.draft(stops_at_poison=True)
+    assert list(service.questions) == ["orders.poison"]
+    assert service.draft(stops_at_poison=True, yes=["orders.poison"])["inputs"]["orders"]["never"] == ["poison"]
+    assert "never" not in service.draft(stops_at_poison=True, no=["orders.poison"])["inputs"]["orders"]

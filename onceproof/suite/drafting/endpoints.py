@@ -48,14 +48,29 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
             )
             if not samples.records:
                 continue
-            if seen.has_changelog or len(seen.inputs) > 1 or seen.traffic.fetched.keys() & set(seen.traffic.written):
-                table.set("never", ["new-partition"], "the other topics that it reads may need the same partitions")
+            _describe_what_never_comes(topic, seen, tables, answers)
         if seen.partitions.get(topic, PARTITIONS) != PARTITIONS:
             table.set("partitions", seen.partitions[topic], "as the program created it")
         elif seen.traffic.reads_only_first_partition(topic):
             answers.decide(_has_one_partition(topic), tables)
         files |= sample_formats.describe(table, samples, stem=f"{SAMPLES}/{topic}", folder=folder)
     return files
+
+
+def _describe_what_never_comes(topic: str, seen: Observation, tables: Tables, answers: Answers) -> None:
+    reads_own_topic = bool(seen.traffic.fetched.keys() & set(seen.traffic.written))
+    never = ["new-partition"] if seen.has_changelog or len(seen.inputs) > 1 or reads_own_topic else []
+    if seen.stops_at_poison:
+        question = Question(
+            name=f"{topic}.poison",
+            text="It stopped consuming at a record that it cannot decode, as Kafka Connect does by default. A battery "
+            f"would wait minutes for it. Does {topic} never have such records?",
+            if_yes=[Setting(("inputs", topic), "never", [*never, "poison"])],
+        )
+        answers.decide(question, tables)
+    table = tables.of("inputs", topic)
+    if never and "never" not in table.keys:
+        table.set("never", never, "the other topics that it reads may need the same partitions")
 
 
 def describe_outputs(seen: Observation, tables: Tables, answers: Answers, waivers: Collection[str]) -> None:

@@ -36,6 +36,7 @@ class Observation:
     `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
     temporary files. `in_dependencies` has the tables of dependencies that the samples changed, and `called` each API
     that it called. `programs` has what each program did, and `ports` where each input of requests went.
+    It `stops_at_poison` if it has given up its partitions for a record that it cannot decode, without ending.
     """
 
     start: Start
@@ -61,6 +62,7 @@ class Observation:
     called: Sequence[tuple[str, Calls]] = ()
     programs: Sequence[Program] = ()
     ports: Mapping[str, int] = field(default_factory=dict)
+    stops_at_poison: bool = False
 
     @property
     def takes_calls(self) -> bool:

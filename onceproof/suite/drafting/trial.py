@@ -3,6 +3,7 @@
 import re
 import shutil
 import threading
+import time
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
@@ -41,7 +42,9 @@ from onceproof.suite.drafting.trial_watch import LOOK_S, START_S, TrialWatch
 from onceproof.suite.execution import provision
 from onceproof.suite.execution.runner import Runner
 
-_SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0, 35.0)  # each in turn, for a program that writes some effects late
+_PATIENT_S = 35.0
+_TIMER_S = 65.0  # for a relay that polls once a minute
+_SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0, _PATIENT_S, _TIMER_S)  # each in turn, while effects come late
 _REFUSALS_MAX = 4
 _IN_STATE = re.compile(r"\{state\}/([^?]+)")
 
@@ -52,17 +55,17 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
     Raises BadInput when the program does not start, reads no topic, or ends for good; and HarnessError.
     """
     search = Search()
-    waits_s = list(_SETTLE_S)
+    settle_s = _SETTLE_S[0]
     while True:  # each turn uses up a wait, a refusal, a login, a slot, or the one change of the database
         with _trial(runner, start) as trial:
             try:
                 with _explained(trial, log):
-                    return trial.observe(samples, search, waits_s[0], is_patient=len(waits_s) == 1)
+                    return trial.observe(samples, search, settle_s)
             except StartAfresh as error:
                 runner.progress.say(f"{error}; so the program is started afresh")
                 start = error.start if isinstance(error, NeedsDatabase) else trial.start
                 if isinstance(error, EffectsCameLate):
-                    del waits_s[0]
+                    settle_s = next((wait_s for wait_s in _SETTLE_S if wait_s > max(settle_s, error.after_s)), _TIMER_S)
                     search.tried.clear()
 
 
@@ -151,7 +154,7 @@ class _Trial:
                 self._database = topology.database(cluster.address.ports, topology.OBSERVER_LANE)
         return topology.database(cluster.address.ports, lane).split("/")[2]
 
-    def observe(self, samples: Sequence[Samples], search: Search, settle_s: float, *, is_patient: bool) -> Observation:
+    def observe(self, samples: Sequence[Samples], search: Search, settle_s: float) -> Observation:
         run = self._run
         run.progress.phase("start")
         run.prepare()
@@ -184,7 +187,7 @@ class _Trial:
             steps,
             search,
             settle_s=settle_s,
-            may_wait_longer=not is_patient,
+            may_wait_longer=settle_s < _PATIENT_S,
             waivers=(*self._start.waivers, *change_events.LIKELY_POSITIONS),
             preloaded=feeding.steps(preloaded),
             say=self._say,
@@ -194,11 +197,9 @@ class _Trial:
         self._refuse_late_slots()
         if not has_effects:
             self._use_database_in_state()
-        elif not self.watch.uses_topics and not is_patient:
-            self._say(f"the samples have reached no topic; waiting up to {_SETTLE_S[-1]:.0f} s for a slow relay")
-            self.watch.wait("the samples to reach a topic", self.watch.why_no_topic, _SETTLE_S[-1])
-            raise EffectsCameLate("it writes to its topics late")
-        elif len(search.refused) < _REFUSALS_MAX:
+        elif not topics and settle_s < _TIMER_S:
+            self._await_relay(settle_s)
+        if has_effects and len(search.refused) < _REFUSALS_MAX:
             program.expect_no_exit(expects=True)
             experimenter.search()
             program.expect_no_exit(expects=False)
@@ -209,6 +210,20 @@ class _Trial:
         self.watch.check_servers()
         self._say(f"it writes {', '.join(seen.written) or 'no topic and no table'}")
         return seen
+
+    def _await_relay(self, settle_s: float) -> None:
+        """Raise EffectsCameLate if the calls reach a topic only now, and DeadlineError if it uses no topic at all."""
+        if self.watch.traffic.written:
+            return
+        self._say(f"the samples have reached no topic; waiting up to {_TIMER_S:.0f} s for a slow relay")
+        began = time.monotonic()
+        try:
+            self.watch.wait("the samples to reach a topic", self.watch.why_no_topic, _TIMER_S)
+        except DeadlineError:
+            if self.watch.traffic.fetched:
+                return
+            raise
+        raise EffectsCameLate("it writes to its topics late", after_s=time.monotonic() - began + settle_s)
 
     def _new_program(self, topics: Sequence[str]) -> TrialProgram:
         state = self._run.folder.resolve() / "state"
@@ -317,8 +332,8 @@ class _Trial:
     ) -> Observation:
         instances, traffic, ports = self._instances, self.watch.traffic, self._run.cluster.address.ports
         assigned = self.watch.assigned()
-        if experiment.steps[0].call is None:
-            self.watch.find_dead_letter_topics(experiment.steps[0].source)
+        first = experiment.steps[0]
+        stops_at_poison = first.call is None and self.watch.try_poison(first.source)
         state = instances.state_folder(0)
         has_stores = any(state.parent.glob("worker-*/kafka-streams"))
         if not traffic.commits:  # it may commit when it ends
@@ -365,4 +380,5 @@ class _Trial:
             called=list(self.called.items()),
             programs=self._programs,
             ports=self._ports,
+            stops_at_poison=stops_at_poison,
         )

@@ -205,14 +205,9 @@ class TrialWatch:
                 error = last_error(self.logs / f"worker-{worker}.1.log")
                 yield f"{program.name or 'the program'} has exited without any fault, and was started again: {error}"
 
-    @property
-    def uses_topics(self) -> bool:
-        """Whether any program has read or written a topic."""
-        return bool(self.traffic.written or self.traffic.fetched)
-
     def why_no_topic(self) -> str:
-        """Return why a program that takes calls may have used no topic; empty if it has."""
-        if self.uses_topics:
+        """Return why a program that takes calls may have written to no topic; empty if it has."""
+        if self.traffic.written:
             return ""
         if not self._tracker.usage.connected:
             return self._hint()
@@ -231,8 +226,14 @@ class TrialWatch:
             "with --port"
         )
 
-    def find_dead_letter_topics(self, topic: str) -> None:
-        """Send a record that nobody can read, so that the program asks for the topics that it needs for those."""
+    def try_poison(self, topic: str) -> bool:
+        """Send a record that nobody can read, so that the program asks for the topics that it needs for those.
+
+        Return whether it has left its group for that, and yet goes on running, as a failed task of Connect does.
+        """
+        had_members = self._has_members()
+        incarnations = self._instances.incarnations
+        incarnation = incarnations.number(0)
         feeding.send_poison(self._run.cluster.connection(topology.OBSERVER_LANE), topic)
         began = time.monotonic()
 
@@ -241,3 +242,8 @@ class TrialWatch:
 
         with suppress(WorkloadError, DeadlineError):  # it crashes, which a battery will report
             self.wait("a dead letter", remaining, START_S)
+        is_running = incarnations.process(0).running and incarnations.number(0) == incarnation
+        return had_members and is_running and not self._has_members()
+
+    def _has_members(self) -> bool:
+        return any(self._admin.members(group) for group in self._programs[0].committed)

@@ -42,7 +42,11 @@ class StartAfresh(Exception):
 
 
 class EffectsCameLate(StartAfresh):
-    """A copy got further effects after they had been taken for complete."""
+    """A copy got further effects after they had been taken for complete, and at least `after_s` after its input."""
+
+    def __init__(self, message: str, *, after_s: float = 0.0) -> None:
+        super().__init__(message)
+        self.after_s = after_s
 
 
 @dataclass(frozen=True, kw_only=True)
