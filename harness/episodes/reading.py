@@ -154,7 +154,8 @@ class EffectReader:
         for output in outputs:
             targets = {path: (name, path) for name, path in numbered | self._references if name == output.name}
             targets |= {path: target for (name, path), target in self._origins.items() if name == output.name}
-            targets |= {path: target for path, target in output.references.items() if target in numbered}
+            foreign_keys = {path: target for path, target in output.references.items() if target in numbered}
+            targets |= {path: self._origins.get(target, target) for path, target in foreign_keys.items()}
             codes = {path for name, path in self._codes if name == output.name}
             for item in items[output.name]:
                 if (output.name, item.key) in self._shared_keys:

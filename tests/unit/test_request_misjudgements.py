@@ -539,15 +539,23 @@ def test_a_number_that_other_tables_take_as_their_key_is_one_id(tmp_path):
     def handle(world, request):
         order = world.memory["last"] = world.memory.get("last", 800_000) + 1
         world.sql("INSERT INTO orders VALUES (?, 'NEW')", order)
+        world.sql("INSERT INTO lines VALUES (?, ?)", order, request.body["customerId"])
+        if world.is_hit("no-event"):
+            return 200, None
         if not world.is_hit("no-invoice"):
             world.sql("INSERT INTO invoices VALUES (?, 'OPEN')", order)
         world.produce("placed", None, {"id": order, **request.body})
         return 200, None
 
-    schema = "CREATE TABLE orders (id int PRIMARY KEY, status text); CREATE TABLE invoices (id int PRIMARY KEY, s text)"
+    schema = """
+        CREATE TABLE orders (id int PRIMARY KEY, status text);
+        CREATE TABLE lines (of_order int REFERENCES orders (id), customer text);
+        CREATE TABLE invoices (id int PRIMARY KEY, status text);
+    """
     api = drafted(tmp_path, handle, 'POST /orders\n\n{"customerId": "c-17"}\n', schema=schema)
     assert api.verdict() == "valid"
     assert api.findings("no-invoice") == {("invoices", "lost")}
+    assert api.findings("no-event") == {("invoices", "lost"), ("placed", "lost")}
 
 
 def test_requests_that_are_lost_during_several_faults_belong_to_the_first():
