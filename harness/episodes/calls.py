@@ -2,8 +2,7 @@
 
     acknowledged   it has all of its effects, once
     rejected       it has none, or only such as a rejected sample has
-    unknown        after a time-out, a broken connection or a 5xx, it has all or none; of a batch that only goes to
-                   an at-least-once topic, it may have any part
+    unknown        after a time-out, a broken connection or a 5xx, it has all or none, or see `batches`
 
 An episode ends at its first call that is not acknowledged, since its later steps would meet a state that nobody knows.
 """
@@ -12,6 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from onceproof.harness.episodes.batches import BatchJudge
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference, Doubt, EpisodeJudge, in_doubt
 from onceproof.harness.episodes.effect import REPEATED, STATUS, UNSTORED_ID, Effect, differing_fields
@@ -38,13 +38,15 @@ class CallJudge:
         self._promises = promises
         self._tables = tables
         self._judge = EpisodeJudge(standard, promises, tables)
+        self._batches = BatchJudge(standard, promises, tables)
 
     def of_copy(self, copy: Copy, effects: Sequence[Effect]) -> Judged:
         """Return what is wrong with the effects of an episode."""
         judged = self._by_ending(copy, effects)
         if not self._standard.statuses:  # it has no calls
             return judged
-        differences = [self._unless_overtaken(copy, difference) for difference in judged.differences]
+        unexplained = self._batches.without_failures(effects, judged.differences)
+        differences = [self._unless_overtaken(copy, difference) for difference in unexplained]
         if copy.retried:
             differences = self._after_retries(copy, effects, differences)
         return replace(judged, differences=[*differences, *self._of_unseen_steps(copy)])
@@ -73,8 +75,8 @@ class CallJudge:
             return Judged(differences=with_last, lengths=(copy.length,))
         if copy.ending == "rejected":
             found = self._of_rejected(copy, begun, without_last, is_whole=is_whole)
-        elif self._is_part_of_batch(begun, with_last):
-            found = self._of_batch(step, with_last)
+        elif self._batches.is_cut(begun, with_last):
+            found = self._batches.of_cut(step, with_last)
         else:
             found = self._of_torn(step, begun, with_last, without_last)
         return Judged(differences=found, lengths=(step, copy.length))
@@ -140,8 +142,9 @@ class CallJudge:
                 differences.append(_open(wanted, "differs", response))
         last = copy.length - 1
         added, _ = self._signs(last, effects)
-        if copy.ending and _REJECTED <= copy.status < _FAILED and added and set(added).isdisjoint(effects):
-            differences.append(_open(added[0], "retry-refused"))
+        undone = [effect for effect in added if effect not in effects]
+        if copy.ending and _REJECTED <= copy.status < _FAILED and undone and (undone == added or not found):
+            differences.append(_open(undone[0], "retry-refused"))
         return differences
 
     def _stored_ids(self, response: Effect) -> set[str]:
@@ -167,28 +170,6 @@ class CallJudge:
             if responses and (is_forgettable or is_repeatable):
                 yield _open(responses[0], "unanswered")
                 return
-
-    def _is_part_of_batch(self, begun: set[str], with_last: Sequence[Difference]) -> bool:
-        """Return whether an at-least-once topic has only some records of a call, and each table follows suit."""
-        lacking = {difference.output for difference in with_last if difference.happened == "dropped"}
-        topics = begun.difference(self._tables)
-        has_cut_topic = any(self._promises.guarantee(topic) == "at-least-once" for topic in topics & lacking)
-        untouched = lacking.intersection(self._tables) - begun
-        may_follow = not untouched or self._promises.may_compensate  # from just the records that are missing
-        return has_cut_topic and lacking.issuperset(begun - topics) and may_follow
-
-    def _of_batch(self, step: int, with_last: Sequence[Difference]) -> list[Difference]:
-        """Its caller sends it again, which the topic allows. Any other output may or may not follow from the topic."""
-        written = (*self._standard.added_by(step), *self._standard.removed_by(step))
-        outputs = {effect.output for effect in written}.difference(self._standard.responses)
-        is_plain = len(outputs) == 1 and not self._standard.emptied and not self._standard.shares_rows
-        differences = []
-        for difference in with_last:
-            if difference.happened != "dropped" or difference.steps != (step,):
-                differences.append(difference)
-            elif not is_plain:
-                differences.append(in_doubt(difference, "part-of-batch"))
-        return differences
 
     def _of_torn(
         self, step: int, begun: set[str], with_last: Sequence[Difference], without_last: Sequence[Difference]

@@ -2,7 +2,6 @@
 
 [episodes.endings]
 "orders.status" = ["CANCELLED"]
-"api POST /events.body.error_code" = ["500"]    # a failure that is reported with the status 200
 """
 
 from collections import Counter
@@ -17,12 +16,18 @@ from onceproof.harness.episodes.promises import Promises
 def is_allowed(differences: Iterable[Difference], promises: Promises) -> bool:
     """Return whether an episode has a value that marks an allowed ending, where the standard has another."""
     return any(
-        fnmatchcase(text, pattern)
+        is_marked(expected, actual, promises)
         for difference in differences
-        if difference.doubt in ("ends-otherwise", "other-response")
-        for name, text in _new_values(difference)
-        for pattern in promises.endings.get(name, ())
+        if difference.doubt == "ends-otherwise"
+        for expected, actual in difference.pairs()
+        if actual is not None
     )
+
+
+def is_marked(expected: Effect | None, actual: Effect, promises: Promises) -> bool:
+    """Return whether an effect has a value of an allowed ending that the expected one has not."""
+    new = _values(actual) - (_values(expected) if expected else set())
+    return any(fnmatchcase(text, pattern) for name, text in new for pattern in promises.endings.get(name, ()))
 
 
 def not_excused(differences: Iterable[Difference], promises: Promises) -> Iterator[Difference]:
@@ -33,12 +38,6 @@ def not_excused(differences: Iterable[Difference], promises: Promises) -> Iterat
             yield difference
         elif twice and promises.guarantee(difference.output) != "at-least-once":
             yield Difference(output=difference.output, cls="duplicate", extra=twice, doubt="differs")
-
-
-def _new_values(difference: Difference) -> Iterable[tuple[str, str]]:
-    for expected, actual in difference.pairs():
-        if actual is not None:
-            yield from sorted(_values(actual) - (_values(expected) if expected else set()))
 
 
 def _values(effect: Effect) -> set[tuple[str, str]]:

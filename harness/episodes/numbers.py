@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence, Set
 
 from onceproof.harness.base.text import is_named_id
 from onceproof.harness.episodes.effect import SHARED, field_of
@@ -46,10 +46,11 @@ def undeclared_references(outputs: Sequence[Written], items: Items) -> Iterator[
             yield column
 
 
-def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
+def origins(outputs: Sequence[Written], items: Items, *, unowned: Set[str]) -> dict[Column, Column]:
     """Return where the numbers of some fields come from: from a table, or else from the responses to a request.
 
     A server makes up the ids of what a request creates, so often nothing else ties a row or a record to its episode.
+    Two counters in step look like one id, so tables share a key only if one of them is among the `unowned` outputs.
     """
     pairs = _numbers(items)
     texts = {column: {text for _, text in of_column} for column, of_column in pairs.items()}
@@ -62,8 +63,8 @@ def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
         is_large = min(map(int, values)) > _UNMISTAKABLE
         is_clear = is_large or _is_named_id(column) or column[0] in responses
         tables = _having(values, of_tables, texts)
-        if len(values) > 1 and is_large and len(tables) > 1 and len(sequences.intersection(tables)) <= 1:
-            # Other tables have copied the key, as a consumer's row of the same order does.
+        may_be_copied = len(values) > 1 and is_large and len(tables) > 1 and len(sequences.intersection(tables)) <= 1
+        if may_be_copied and not unowned.isdisjoint(output for output, _ in (column, *tables)):
             found[column] = max(tables, key=lambda ids: (ids in sequences, len(texts[ids])))
             continue
         if len(values) < 2 or column in of_tables:
@@ -73,7 +74,7 @@ def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
         is_shared = all(episode == SHARED for episode, _ in pairs[column])
         if len(named) == 1 or (is_clear and len(tables) == 1):
             found[column] = (named or tables)[0]
-        elif is_shared and kept_up:
+        elif (is_shared and kept_up) or (may_be_copied and kept_up):
             found[column] = column  # it is no amount, although nothing says whose numbers it has
         elif is_clear and not tables and (first := _having(values, of_responses, texts)):
             found[column] = first[0]

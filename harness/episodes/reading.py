@@ -76,7 +76,9 @@ class EffectReader:
         items = self._items(later, episodes)
         self._references = set(numbers.undeclared_references(later, items))
         if any(output.answers for output in later):
-            self._origins = numbers.origins(later, items)
+            owned = self._owned(later, episodes)
+            unowned = {name for name, of_output in owned.items() if all(item.owner == SHARED for item in of_output)}
+            self._origins = numbers.origins(later, items, unowned=unowned)
         self._codes = set(_drawn_codes(items))
         self._common = links.common_fields(self._owned(later, episodes))
         if any(output.answers for output in later):

@@ -471,60 +471,6 @@ def test_a_repeat_with_a_new_id_is_described_as_such():
     assert "found: a further id in paid.value.id, as when a repeated record gets a new one" in words.example(difference)
 
 
-def batch_intake(*, stores):
-    def handle(world, request):
-        if stores == "first":
-            insert(world, request.body)
-        for line in ("a", "b", "c"):
-            if line == "b" and world.is_hit("drops"):
-                continue
-            world.produce("lines", request.body["id"], {"line": line})
-            if stores == "each":
-                insert(world, {**request.body, "id": f"{request.body['id']}-{line}"})
-            if stores in ("first", "each"):
-                world.commit()
-            if line == "a":
-                world.crash_at("kill")
-        if stores == "last":
-            insert(world, request.body)
-        return 200, None
-
-    return handle
-
-
-@pytest.mark.parametrize(
-    ("guarantee", "stores", "fault", "verdict"),
-    [
-        ("at-least-once", "nothing", "kill", "valid"),
-        ("at-least-once", "nothing", "drops", "invalid"),
-        ("exactly-once", "nothing", "kill", "invalid"),
-        ("at-least-once", "first", "kill", "invalid"),
-        ("at-least-once", "last", "kill", "invalid"),
-        ("at-least-once", "each", "kill", "unknown"),
-    ],
-)
-def test_a_batch_without_an_answer_may_be_written_in_part(tmp_path, guarantee, stores, fault, verdict):
-    api = drafted(tmp_path, batch_intake(stores=stores), ORDER, schema="" if stores == "nothing" else ORDERS)
-    description = api.folder / "chaos" / "app.toml"
-    description.write_text(description.read_text().replace('= "at-least-once"', f'= "{guarantee}"'))
-    assert api.verdict(fault) == verdict
-
-
-def test_a_failure_that_is_reported_with_the_status_200_can_be_allowed(tmp_path):
-    def handle(world, request):
-        if world.is_hit("refused"):
-            return 200, {"error": "refused"}
-        if not world.is_hit("drops"):
-            world.produce("placed", request.body["id"], request.body)
-        return 200, {"error": None}
-
-    api = drafted(tmp_path, handle, ORDER, schema="")
-    assert api.findings("refused") == {("api POST /orders", "other-response"), ("placed", "other-response")}
-    add_to_description(api, '[episodes.endings]\n"api POST /orders.body.error" = ["refused"]')
-    assert api.verdict("refused") == "valid"
-    assert api.verdict("drops") == "invalid"
-
-
 def test_a_field_key_is_renamed_at_once_and_a_partition_never(tmp_path):
     def handle(world, request):
         world.produce("placed", request.body["key"], request.body)
@@ -562,3 +508,22 @@ def test_requests_that_are_lost_during_several_faults_belong_to_the_first():
     refused_from_10 = [9.9, 11.0, 12.5, 14.2]  # the next fault begins at 14
     assert 10 < time_of_range(refused_from_10, are_calls=True) < 14
     assert time_of_range([9.9, 10.1], are_calls=True) == 10.1
+
+
+@pytest.mark.parametrize("link", ["customer text", "of_order int REFERENCES orders (id)"])
+def test_two_counters_from_the_same_start_stay_two_ids(tmp_path, link):
+    def handle(world, request):
+        order = world.memory["order"] = world.memory.get("order", 1_000_000) + 1
+        world.crash_at("kill")  # leaves a gap, which the invoices never have
+        [(invoice,)] = world.sql("SELECT coalesce(max(number), 1000000) + 1 FROM invoices")
+        customer = request.body["customerId"]
+        world.sql("INSERT INTO orders VALUES (?, ?)", order, customer)
+        world.sql("INSERT INTO invoices VALUES (?, ?)", invoice, order if "orders" in link else customer)
+        return 201, {"id": order}
+
+    schema = f"""
+        CREATE TABLE orders (id int PRIMARY KEY, customer text);
+        CREATE TABLE invoices (number int PRIMARY KEY, {link});
+    """
+    api = drafted(tmp_path, handle, 'POST /orders\n\n{"customerId": "c-17"}\n', schema=schema)
+    assert api.verdict("kill") == "valid"

@@ -187,7 +187,7 @@ class _Trial:
             steps,
             search,
             settle_s=settle_s,
-            may_wait_longer=settle_s < _PATIENT_S,
+            may_wait_longer=settle_s < (_PATIENT_S if topics else _TIMER_S),
             waivers=(*self._start.waivers, *change_events.LIKELY_POSITIONS),
             preloaded=feeding.steps(preloaded),
             say=self._say,
@@ -213,7 +213,7 @@ class _Trial:
 
     def _await_relay(self, settle_s: float) -> None:
         """Raise EffectsCameLate if the calls reach a topic only now, and DeadlineError if it uses no topic at all."""
-        if self.watch.traffic.written:
+        if not self.watch.why_no_topic():
             return
         self._say(f"the samples have reached no topic; waiting up to {_TIMER_S:.0f} s for a slow relay")
         began = time.monotonic()

@@ -207,7 +207,7 @@ class TrialWatch:
 
     def why_no_topic(self) -> str:
         """Return why a program that takes calls may have written to no topic; empty if it has."""
-        if self.traffic.written:
+        if not all(map(self.traffic.is_internal, self.traffic.written)):
             return ""
         if not self._tracker.usage.connected:
             return self._hint()
@@ -231,9 +231,7 @@ class TrialWatch:
 
         Return whether it has left its group for that, and yet goes on running, as a failed task of Connect does.
         """
-        had_members = self._has_members()
-        incarnations = self._instances.incarnations
-        incarnation = incarnations.number(0)
+        earlier = self._consuming()
         feeding.send_poison(self._run.cluster.connection(topology.OBSERVER_LANE), topic)
         began = time.monotonic()
 
@@ -242,8 +240,13 @@ class TrialWatch:
 
         with suppress(WorkloadError, DeadlineError):  # it crashes, which a battery will report
             self.wait("a dead letter", remaining, START_S)
-        is_running = incarnations.process(0).running and incarnations.number(0) == incarnation
-        return had_members and is_running and not self._has_members()
+        return any(earlier.get(process) and not is_member for process, is_member in self._consuming().items())
 
-    def _has_members(self) -> bool:
-        return any(self._admin.members(group) for group in self._programs[0].committed)
+    def _consuming(self) -> dict[tuple[int, int], bool]:
+        """Return whether each running process, by its worker and its incarnation, is in a group that commits."""
+        incarnations = self._instances.incarnations
+        return {
+            (worker, incarnations.number(worker)): any(map(self._admin.members, program.committed))
+            for worker, program in enumerate(self._programs)
+            if incarnations.process(worker).running
+        }
