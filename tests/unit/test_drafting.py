@@ -186,7 +186,8 @@ def test_a_placeholder_of_a_description_is_refused():
 
 
 @pytest.mark.parametrize(
-    ("small_s", "large_s", "rate"), [(0.1, 1.0, 250), (29.0, 30.0, 250), (0.2, 6.2, 20), (10.0, 250.0, 1)]
+    ("small_s", "large_s", "rate"),
+    [(0.1, 1.0, 250), (29.0, 30.0, 250), (0.2, 1.7, 80), (0.2, 6.2, 20), (10.0, 250.0, 1)],
 )
 def test_a_program_with_a_backlog_gets_half_of_the_rate_that_it_has_shown(small_s, large_s, rate):
     assert pace.records_per_s(pace.Work(10, 0, small_s), pace.Work(250, 0, large_s)) == rate

@@ -214,3 +214,10 @@ def test_a_variable_is_written_exactly(value):
     table = Table(("app", "env"))
     table.set("a.b", value)
     assert tomllib.loads(table.text()) == {"app": {"env": {"a.b": value}}}
+
+
+def test_the_variable_for_one_broker_gets_one_address():
+    with closing(offers.Offers(start_with(), lambda *_: "")) as offered:
+        commas = [offered.env[name].count(",") for name in ("KAFKA_BROKER", "KAFKA_BROKERS")]
+        assert commas == [2 if 9092 in offered.busy else 0, 2]
+    assert start_with("KAFKA_BROKER=kafka:29092").env == {"KAFKA_BROKER": "localhost:9092"}

@@ -55,7 +55,7 @@ def is_bare_host(name: str, value: str) -> bool:
 
 def takes_no_list(name: str, value: str) -> bool:
     """Return whether a setting has brokers in an array, or is named as one address. Neither takes a list as text."""
-    is_one = words_of(name).endswith(("host", "hostname", "addr")) and re.fullmatch(_ADDRESS, value)
+    is_one = words_of(name).endswith(("host", "hostname", "addr", "kafka broker")) and re.fullmatch(_ADDRESS, value)
     return bool(is_one or re.fullmatch(_ARRAY, value)) and _names_brokers(name, value)
 
 

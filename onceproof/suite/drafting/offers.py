@@ -32,6 +32,7 @@ _KAFKA = (
     *(f"KAFKA_{each}" for each in ("BOOTSTRAP", "BOOTSTRAP_SERVER", "BROKERS", "BROKER", "SERVERS")),
     *("BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVER", "BOOTSTRAP", "BROKERS"),
 )
+_ONE_BROKER = "KAFKA_BROKER"  # programs put it into an array as it is, as in kafkajs's `brokers: [KAFKA_BROKER]`
 _REGISTRY = (
     "SCHEMA_REGISTRY_URL",
     "SCHEMA_REGISTRY",
@@ -124,10 +125,15 @@ class Offers:
     def env(self) -> dict[str, str]:
         """The variables that are offered."""
         return {
-            name: templates.fill(text, _values(entrance.port, is_single=bool(self._port)))
+            name: templates.fill(text, _values(entrance.port, is_single=bool(self._single_port(name))))
             for _, env, entrance in self._variables
             for name, text in env.items()
         }
+
+    def _single_port(self, variable: str) -> int | None:
+        """Return the port that a variable gets in a run; None if it gets a list of brokers."""
+        is_free = USUAL_PORTS[0] not in self.busy
+        return self._port or (USUAL_PORTS[0] if variable == _ONE_BROKER and is_free else None)
 
     @property
     def ports(self) -> set[int]:
@@ -144,10 +150,11 @@ class Offers:
         variables = {name: text for _, env in used for name, text in env.items()}
         ports = tuple(entrance.port for entrance in self._built_in if entrance.used)
         servers = frozenset(server for server, _ in used)
-        if self._port and "kafka" in servers:
-            brokers = f"localhost:{self._port}"
+        port = next(filter(None, map(self._single_port, variables)), None)
+        if port and "kafka" in servers:
+            brokers = f"localhost:{port}"
             variables = {name: text.replace("{bootstrap}", brokers) for name, text in variables.items()}
-            ports = (self._port,)
+            ports = (port,)
         return Taken(env=variables, ports=ports, servers=servers)
 
     def close(self) -> None:

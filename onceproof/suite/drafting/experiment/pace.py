@@ -5,6 +5,7 @@ from typing import NamedTuple
 USUAL_PER_S = 250
 _CALLS_PER_S_MAX = 40
 _BACKLOG_MIN_S = 2.0
+_PROMPT_S = 0.5  # a program that needs less for a little work has no timer, so half as much backlog counts
 
 
 class Work(NamedTuple):
@@ -21,7 +22,8 @@ def records_per_s(small: Work, large: Work) -> int:
     What the `small` amount of work took as well is a delay, as of a periodic flush, and no backlog.
     """
     backlog_s = large.draining_s - small.draining_s
-    if backlog_s < _BACKLOG_MIN_S or large.inputs <= small.inputs:
+    least_s = _BACKLOG_MIN_S / 2 if small.draining_s < _PROMPT_S else _BACKLOG_MIN_S
+    if backlog_s < least_s or large.inputs <= small.inputs:
         return USUAL_PER_S
     done_per_s = (large.inputs - small.inputs) / (large.sending_s + backlog_s)
     return max(1, min(USUAL_PER_S, round(done_per_s / 2)))
