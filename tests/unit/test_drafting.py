@@ -305,3 +305,10 @@ def test_a_program_that_stops_at_poison_is_asked_whether_its_input_has_any(servi
     assert list(service.questions) == ["orders.poison"]
     assert service.draft(stops_at_poison=True, yes=["orders.poison"])["inputs"]["orders"]["never"] == ["poison"]
     assert "never" not in service.draft(stops_at_poison=True, no=["orders.poison"])["inputs"]["orders"]
+
+
+def test_nobody_is_asked_whether_a_waived_topic_may_repeat(tmp_path):
+    service = Service(tmp_path, "", copies_all)
+    start = Start(command=("sh", "{bootstrap}"), folder=tmp_path, waivers=("out",))
+    service.draft(traffic={"in_transactions": set(), "commits": {"member"}}, start=start)
+    assert "out.repeats" not in service.questions

@@ -72,7 +72,10 @@ def test_a_bad_line_is_named_but_not_quoted(tmp_path, capsys, monkeypatch, line)
     assert ".env: line 3: " in message and "allowed: " in message and "hush" not in message
 
 
-@pytest.mark.parametrize("name", [*offers._KAFKA, "SPRING_KAFKA_CONSUMER_BOOTSTRAP_SERVERS", "Kafka__BootstrapServers"])
+LISTS = [name for name in offers._KAFKA if name != "KAFKA_BROKER"]
+
+
+@pytest.mark.parametrize("name", [*LISTS, "SPRING_KAFKA_CONSUMER_BOOTSTRAP_SERVERS", "Kafka__BootstrapServers"])
 def test_brokers_are_replaced_whatever_their_port(name):
     for address in ("b.invalid:9096", "b:443", "b.eu.invalid", "a.invalid:9091, b.invalid:9092", "[::1]:1234"):
         assert start_with(f"{name}='{address}'").env == {name: "{bootstrap}"}
@@ -219,5 +222,5 @@ def test_a_variable_is_written_exactly(value):
 def test_the_variable_for_one_broker_gets_one_address():
     with closing(offers.Offers(start_with(), lambda *_: "")) as offered:
         commas = [offered.env[name].count(",") for name in ("KAFKA_BROKER", "KAFKA_BROKERS")]
-        assert commas == [2 if 9092 in offered.busy else 0, 2]
+        assert commas == [0, 2]
     assert start_with("KAFKA_BROKER=kafka:29092").env == {"KAFKA_BROKER": "localhost:9092"}

@@ -83,6 +83,7 @@ def describe_outputs(seen: Observation, tables: Tables, answers: Answers, waiver
     # A plan that names no output aims at the first, so that must be one which the program writes.
     candidates = (*seen.topics, *seen.tables, *stores, *apis, *unwritten)
     names = [name for name in candidates if _NAME.fullmatch(name) and name not in seen.source_tables][:OUTPUTS_MAX]
+    may_repeat = seen.topics.keys() - seen.traffic.in_transactions
     for name in names:
         table = tables.of("outputs", name)
         if name in seen.tables:
@@ -101,7 +102,7 @@ def describe_outputs(seen: Observation, tables: Tables, answers: Answers, waiver
             table.set("each", "0..1", "the program needs this topic, but the samples cause nothing here")
         if name in seen.start.guarantees:
             table.set("guarantee", seen.start.guarantees[name], "what you promise for this output")
-        elif name in seen.topics and name not in seen.traffic.in_transactions and not seen.start.is_promised:
+        elif name in may_repeat and not is_waived(waivers, name) and not seen.start.is_promised:
             answers.decide(_may_repeat(name), tables)
     if not names:
         tables.of("outputs", "output")

@@ -132,8 +132,8 @@ class Offers:
 
     def _single_port(self, variable: str) -> int | None:
         """Return the port that a variable gets in a run; None if it gets a list of brokers."""
-        is_free = USUAL_PORTS[0] not in self.busy
-        return self._port or (USUAL_PORTS[0] if variable == _ONE_BROKER and is_free else None)
+        usual = kafka_settings.USUAL_PORTS[0]
+        return self._port or (usual if variable == _ONE_BROKER and usual not in self.busy else None)
 
     @property
     def ports(self) -> set[int]:
