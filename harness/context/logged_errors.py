@@ -8,7 +8,7 @@ _TAIL_BYTES = 200_000
 _LINE_MAX = 300
 # The first pattern that any line matches decides, and its last match is taken.
 _ERRORS = (
-    re.compile(r"^(Caused by: |panic: |Exception in thread |([\w$]+\.)*\w*(Error|Exception)(: |$))"),
+    re.compile(r"^(\s*Caused by: |panic: |Exception in thread |([\w$]+\.)*\w*(Error|Exception)(: |$))"),
     re.compile(r"\b(ERROR|FATAL|SEVERE|CRITICAL)\b|^(?i:fatal|error)\b"),
 )
 _OWN_WORDS = re.compile(r"^[^\s\[%{\d]")  # no stack frame, and no line of a logger

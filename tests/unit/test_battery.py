@@ -221,3 +221,9 @@ def test_the_command_asks_for_an_aged_cluster_of_the_chosen_release(tmp_path, mo
     monkeypatch.setattr(Runner, "check", refuse)
     assert main(["battery", str(APP), "--only=no-faults", "--only=aged", "--kafka=4.1.2", f"--runs={tmp_path}"]) == 2
     assert asked == [("4.1.2", False), ("4.1.2", True)]
+
+
+def test_the_lints_of_a_run_for_which_no_plan_is_blamed_are_shown():
+    page = Battery(name="orders", lints=[ACKS]).page()
+    assert "a new leader may lack records" in page and "Not known" not in page
+    assert "Not known" in Battery(name="orders").page()

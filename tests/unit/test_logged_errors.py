@@ -31,6 +31,7 @@ KeyError: 'price'
         (f"cannot handle input 4000\n{PYTHON.splitlines()[-1]}\n", "cannot handle input 4000"),
         ("[main] INFO started\n", "[main] INFO started"),
         ("12:00 \x1b[31mERROR\x1b[m disk is full\n12:01 INFO stopping\n", "12:00 ERROR disk is full"),
+        ("KafkaJSError\n  Caused by: no such port\n    at connect\n\nNode.js v20\n", "Caused by: no such port"),
         ("\n", "(it printed nothing)"),
     ],
 )

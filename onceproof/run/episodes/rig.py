@@ -70,7 +70,8 @@ class Rig:
     def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
         self._program = program
         self._sources = [{**source, "aborted": 0} for source in sources]
-        self._producer = Producer({**producer_config(self._sources[0]), "linger.ms": 5})
+        # It shares the console, and may outlive the cluster.
+        self._producer = Producer({**producer_config(self._sources[0]), "linger.ms": 5, "log_level": 0})
         self._commits = Commits(self._sources, program.groups)
         self._ledger = Ledger(ledger, "sent-standard")
         self._contents = Parts(ledger, "load-standard", LOAD.arrow, most=PART_RECORDS)
