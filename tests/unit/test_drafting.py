@@ -303,7 +303,8 @@ def test_an_id_in_angle_brackets_is_no_xml():
 def test_a_program_that_stops_at_poison_is_asked_whether_its_input_has_any(service):
     service.draft(stops_at_poison=True)
     assert list(service.questions) == ["orders.poison"]
-    assert service.draft(stops_at_poison=True, yes=["orders.poison"])["inputs"]["orders"]["never"] == ["poison"]
+    orders = service.draft(stops_at_poison=True, yes=["orders.poison"])["inputs"]["orders"]
+    assert orders["never"] == ["tombstone", "poison"]
     assert "never" not in service.draft(stops_at_poison=True, no=["orders.poison"])["inputs"]["orders"]
 
 

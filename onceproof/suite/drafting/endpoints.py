@@ -64,8 +64,8 @@ def _describe_what_never_comes(topic: str, seen: Observation, tables: Tables, an
         question = Question(
             name=f"{topic}.poison",
             text="It stopped consuming at a record that it cannot decode, as Kafka Connect does by default. A battery "
-            f"would wait minutes for it. Does {topic} never have such records?",
-            if_yes=[Setting(("inputs", topic), "never", [*never, "poison"])],
+            f"would wait minutes for it. Does {topic} never have such records, nor tombstones?",
+            if_yes=[Setting(("inputs", topic), "never", [*never, "tombstone", "poison"])],
         )
         answers.decide(question, tables)
     table = tables.of("inputs", topic)
