@@ -19,6 +19,8 @@ from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
 from onceproof.suite.drafting.experiment import candidates, fit, pace
+from onceproof.suite.drafting.experiment.candidates import Candidates
+from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Start, with_placeholders
@@ -313,3 +315,12 @@ def test_nobody_is_asked_whether_a_waived_topic_may_repeat(tmp_path):
     start = Start(command=("sh", "{bootstrap}"), folder=tmp_path, waivers=("out",))
     service.draft(traffic={"in_transactions": set(), "commits": {"member"}}, start=start)
     assert "out.repeats" not in service.questions
+
+
+def test_ids_that_must_exist_are_left_alone_after_one_refusal():
+    values = [{"id": 501, "sourceId": 1001, "targetId": 1002}, {"id": 502, "sourceId": 1003, "targetId": 1004}]
+    steps = [Step(source="in", record={"key": None, "value": value, "headers": {}}) for value in values]
+    candidates = Candidates(steps, lambda _: True, ())
+    search = Search()
+    search.refused[search.next(candidates)] = "no such account"
+    assert search.next(candidates) == {("in", "value.id")}

@@ -181,7 +181,11 @@ def _about(differences: list[Difference | SharedDifference], why: Reason) -> Rea
         len(differences), f"{'episode|episodes' if isinstance(first, Difference) else 'total|totals'} differs|differ"
     )
     waivers = words.listed(f'"{waiver}"' for waiver in words.waivers_for(first))
-    return replace(why, says=f"{those} from the standard ({words.example(first)}); {why.says.format(waivers=waivers)}")
+    says = why.says.format(waivers=waivers)
+    if isinstance(first, Difference) and first.cls == "reordered":
+        those += " in the order of the records of one key"
+        says += f'; order = "none" in [outputs."{first.output}"] allows any order'
+    return replace(why, says=f"{those} from the standard ({words.example(first)}); {says}")
 
 
 def _of_standard(tables: Tables, run: StoredEpisodes) -> Iterator[Reason]:

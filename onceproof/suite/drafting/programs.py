@@ -129,5 +129,6 @@ def find_port(samples: Samples, programs: Sequence[Program], ports: Sequence[Col
     listed = ", ".join(str(port) for _, port in open_ports) or "none"
     raise BadInput(
         f"--sample: it is not clear to which port the requests of {samples.stem} go; allowed: URLs in that file with "
-        f"one of the ports on which the program listens, which are {listed}"
+        f"one of the ports on which the program listens, which are {listed}; with several programs, also "
+        "--sample STAGE=FILE"
     )

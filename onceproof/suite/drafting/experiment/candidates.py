@@ -99,6 +99,11 @@ def _name_of(field: Field) -> str:
     return field[1].rpartition(".")[2]
 
 
+def is_own_id(fields: Fields) -> bool:
+    """Return whether one of the fields names the sample itself, and not something to which it refers."""
+    return any(is_key(field) or field[1] in ("value.id", "value._id") for field in fields)
+
+
 def is_key(field: Field) -> bool:
     """Return whether a field is the key of the records or a part of it, or the header with an idempotency key."""
     part, _, name = field[1].partition(".")

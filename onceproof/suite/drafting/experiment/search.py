@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from onceproof.suite.drafting.experiment.candidates import Candidates, Fields, is_key
+from onceproof.suite.drafting.experiment.candidates import Candidates, Fields, is_key, is_own_id
 from onceproof.suite.drafting.experiment.fit import Fit
 
 _HINTED_SHARE = 0.5
@@ -37,6 +37,7 @@ class Search:
             guess = Fields().union(*likely)
             yield guess
             yield Fields().union(*filter(candidates.is_surely_id, likely)) or guess
+            yield Fields().union(*filter(is_own_id, likely)) or guess  # the others may name what must exist
             yield guess.difference(*(fields for fields in likely if not candidates.is_unique(fields)))
             yield guess.union(*(fields for fields in candidates.classes if candidates.is_name(fields)))
             yield from (guess - fields for fields in likely)
