@@ -308,7 +308,14 @@ class EpisodeJudge:
         return len(actual) > len(expected) or any(flags)
 
     def _steps_writing(self, effects: Collection[Effect], length: int) -> tuple[int, ...]:
-        return tuple(step for step in range(length) if not set(effects).isdisjoint(self._standard.added_by(step)))
+        """Return the steps that write some effects. Of steps whose effects look alike, the latest stand for them."""
+        unexplained = Counter(effects)
+        steps = []
+        for step in reversed(range(length)):
+            if written := unexplained & Counter(self._standard.added_by(step)):
+                unexplained -= written
+                steps.append(step)
+        return tuple(reversed(steps))
 
     def _fit(self, difference: Difference, length: int) -> tuple[Happened, tuple[int, ...]] | None:
         """Return the fewest consecutive steps whose loss or repetition moves the amounts by just so much."""

@@ -324,3 +324,12 @@ def test_ids_that_must_exist_are_left_alone_after_one_refusal():
     search = Search()
     search.refused[search.next(candidates)] = "no such account"
     assert search.next(candidates) == {("in", "value.id")}
+
+
+@pytest.mark.parametrize("keys", [{"has_driver": False}, {"env": {"URL": "jdbc:h2:file:{state}/db"}}])
+def test_an_embedded_database_is_left_out_only_by_a_waiver(tmp_path, keys):
+    service = Service(tmp_path, "", copies_all)
+    start = Start(command=("sh", "{bootstrap}"), folder=tmp_path, **keys)
+    service.draft(start=start)
+    assert list(service.questions) == ["database"]
+    assert list(service.draft(start=start, yes=["database"])["effects"]["waive"]) == ["the embedded database"]

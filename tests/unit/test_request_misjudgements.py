@@ -527,3 +527,16 @@ def test_two_counters_from_the_same_start_stay_two_ids(tmp_path, link):
     """
     api = drafted(tmp_path, handle, 'POST /orders\n\n{"customerId": "c-17"}\n', schema=schema)
     assert api.verdict("kill") == "valid"
+
+
+def test_one_of_two_rows_that_look_alike_counts_as_one_lost_request(tmp_path):
+    def handle(world, request):
+        event = str(uuid4())
+        world.produce("placed", request.body["id"], {"event": event})
+        if not (request.body["cents"] == 7 and world.is_hit("skips")):
+            world.sql("INSERT INTO processed VALUES (?)", event)
+        return 200, None
+
+    second = ORDER.replace("A-1001", "B-2002").replace("150", "7")
+    api = drafted(tmp_path, handle, ORDER, second, schema="CREATE TABLE processed (event text PRIMARY KEY);")
+    assert {difference.steps for difference in api.run("skips").differences} == {(1,)}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from onceproof.harness.base import listening
 from onceproof.harness.record import memberships
-from onceproof.suite.drafting import stages
+from onceproof.suite.drafting import built_in_database, stages
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
 from onceproof.suite.drafting.replication import SLOTS_APPEARED
@@ -221,6 +221,14 @@ def _leftovers(seen: Observation, kept: list[Path]) -> Iterator[Question]:
             text=f"It also called {servers}. What it writes there is not compared, and remains after a run; "
             "`init --compose` starts such servers afresh for each run. May they be left out?",
             if_yes=[waiver(listening.joined(*server), "No run reads this server.") for server in seen.calls],
+            if_no=None,
+        )
+    if built_in_database.is_embedded(seen.start):
+        yield Question(
+            name="database",
+            text="It keeps a database of its own, such as H2, which no run can read. A row that is lost or written "
+            "twice there shows only in a topic or in a GET among the samples. May it be left out?",
+            if_yes=[waiver("the embedded database", "No run can read it.")],
             if_no=None,
         )
     known = {*seen.inputs, *seen.traffic.written, *seen.traffic.created}

@@ -16,6 +16,7 @@ _NAME = "postgres"
 _PROVIDED = DependencySpec(address="postgresql://localhost:5432", provided=True)
 _TRIED = ("127.0.0.1:5432", "[::1]:5432")
 _LOCAL_URL = re.compile(r"postgres(?:ql)?://(?:[^@/\s]+@)?(?:localhost|127\.0\.0\.1)(?::\d+)?(?:/[\w-]*)?(?![\w.:])")
+_EMBEDDED = re.compile(r"\bjdbc:(?:h2|hsqldb|derby):")
 _NO_DRIVER = re.compile(
     r"(?:ClassNotFoundException|load driver class):? org\.postgresql\.Driver|claims to not accept jdbcUrl"
 )
@@ -71,6 +72,12 @@ def check_driver(start: Start, printed: str) -> None:
     if start.has_driver and _NO_DRIVER.search(printed):
         says = "it has no driver for the PostgreSQL that onceproof offers, and keeps its own database"
         raise NeedsDatabase(says, replace(start, has_driver=False))
+
+
+def is_embedded(start: Start) -> bool:
+    """Return whether a program is known to keep a database inside its JVM."""
+    programs = (start, *(stage for _, stage in start.stages))
+    return not start.has_driver or any(_EMBEDDED.search(text) for program in programs for text in program.texts)
 
 
 def refused_publications(start: Start, logs: Path) -> list[tuple[str, str]]:
