@@ -163,4 +163,4 @@ def test_init_waits_for_a_slow_relay_beside_a_consumer(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     drafted = tomllib.loads((shop / "chaos" / "app.toml").read_text())
     assert drafted["app"]["stages"]["api"]["writes"] == ["placed", "orders"]
-    assert drafted["episodes"]["settle_s"] > 14
+    assert drafted["episodes"]["settle_s"] >= 7

@@ -239,7 +239,8 @@ class Experimenter:
         self._earlier_trial = renaming, COPIES, self._last
         return found
 
-    def _refuse_late_effects(self) -> None:
+    def _refuse_late_effects(self, *, sent_since: int | None = None) -> None:
+        """Raise EffectsCameLate if an episode of the earlier trial has new effects, unless it was `sent_since`."""
         if self._earlier_trial is None or not self._may_wait_longer:
             return
         renaming, episodes, then = self._earlier_trial
@@ -247,6 +248,7 @@ class Experimenter:
             renaming, self._original.before, Promises(waivers=self._waivers), began_s=self._original.began_s
         )
         now, earlier = (reader.read(look, episodes).of_episodes for look in (self._last, then))
+        now = {episode: effects for episode, effects in now.items() if episode != sent_since}
         new = (effect for episode, effects in now.items() for effect in set(effects) - set(earlier.get(episode, ())))
         if late := sorted({effect.output for effect in new} - {LINKS}):
             raise EffectsCameLate(f"it writes some effects late, in {words.listed(late)}")
@@ -262,8 +264,10 @@ class Experimenter:
         self._rig.note_reads(renaming)
         of_beginnings = self._work(partial(self._rig.send_beginnings, renaming, self._mode))
         beginnings = self._last
-        of_whole = self._work(lambda: between.extend(self._rig.send_standard(renaming, self._mode, self._settle_s)))
         self._refuse_late_effects()
+        self._earlier_trial = renaming, copies.first_of_load(steps), beginnings
+        of_whole = self._work(lambda: between.extend(self._rig.send_standard(renaming, self._mode, self._settle_s)))
+        self._refuse_late_effects(sent_since=copies.STANDARD)
         self._earlier_trial = renaming, copies.first_of_load(steps), self._last
         moments = Moments(
             before=before, beginnings=beginnings, whole=self._last, between=between, statuses=self._rig.statuses
