@@ -70,7 +70,7 @@ def test_every_fault_is_in_the_reference(name: str) -> None:
 def test_every_command_is_in_the_reference(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main.main(["--help"])
-    commands = re.findall(r"^  ([a-z]+)", capsys.readouterr().out, re.MULTILINE)
+    commands = re.findall(r"^  ([a-z]+)  ", capsys.readouterr().out, re.MULTILINE)
     assert len(commands) > 5
     for command in commands:
         assert f"\n## `onceproof {command}`\n" in pages()["commands.md"]
