@@ -78,7 +78,8 @@ class RewindGroup:
         """Rewind the groups that read inputs, and wait for the recovery."""
         _shutdown.end_all(recovery)
         recovery.fired()
-        rewinds = (partial(_rewind, context, group, fault.spec.records) for group in context.names.groups)
+        topics = _rewound_topics(context.plan.scenario, context.names.pipeline)
+        rewinds = (partial(_rewind, context, group, topics, fault.spec.records) for group in context.names.groups)
         what = "the group to be empty, and to take other offsets"
         outcomes = [until(what, rewind, deadline_s=recovery.patience_s, abort=recovery.follow) for rewind in rewinds]
         return None if "rewound" in outcomes else "the group had committed no offset of an input"
@@ -94,10 +95,9 @@ def _rewound_topics(scenario: Scenario, pipeline: Pipeline) -> set[str]:
     return {pipeline.location(name) for name in between if promised.guarantee(name) == "at-least-once"}
 
 
-def _rewind(context: FaultContext, group: str, records: int) -> str:
+def _rewind(context: FaultContext, group: str, topics: set[str], records: int) -> str:
     """Return what became of a group. Raises AdminError while it has members."""
     admin = context.cluster.admin
-    topics = _rewound_topics(context.plan.scenario, context.names.pipeline)
     committed = {place: offset for place, offset in admin.committed(group).items() if place[0] in topics and offset}
     if not committed:
         return "unchanged"

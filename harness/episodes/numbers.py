@@ -60,21 +60,23 @@ def origins(outputs: Sequence[Written], items: Items, *, unowned: Set[str]) -> d
     sequences = {(output.name, column) for output in outputs for column in output.numbered}
     found: dict[Column, Column] = {}
     for column, values in texts.items():
+        if len(values) < 2:
+            continue
         is_large = min(map(int, values)) > _UNMISTAKABLE
         is_clear = is_large or _is_named_id(column) or column[0] in responses
         tables = _having(values, of_tables, texts)
-        may_be_copied = len(values) > 1 and is_large and len(tables) > 1 and len(sequences.intersection(tables)) <= 1
+        may_be_copied = is_large and len(tables) > 1 and len(sequences.intersection(tables)) <= 1
         if may_be_copied and not unowned.isdisjoint(output for output, _ in (column, *tables)):
             found[column] = max(tables, key=lambda ids: (ids in sequences, len(texts[ids])))
             continue
-        if len(values) < 2 or column in of_tables:
+        if column in of_tables:
             continue
         kept_up = [ids for ids in tables if _keeps_up(values, texts[ids])]
         named = [ids for ids in (tables if is_clear else kept_up) if _names(column, ids)]
         is_shared = all(episode == SHARED for episode, _ in pairs[column])
         if len(named) == 1 or (is_clear and len(tables) == 1):
             found[column] = (named or tables)[0]
-        elif (is_shared and kept_up) or (may_be_copied and kept_up):
+        elif kept_up and (is_shared or may_be_copied):
             found[column] = column  # it is no amount, although nothing says whose numbers it has
         elif is_clear and not tables and (first := _having(values, of_responses, texts)):
             found[column] = first[0]

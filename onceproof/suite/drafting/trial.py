@@ -65,7 +65,8 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
                 runner.progress.say(f"{error}; so the program is started afresh")
                 start = error.start if isinstance(error, NeedsDatabase) else trial.start
                 if isinstance(error, EffectsCameLate):
-                    settle_s = next((wait_s for wait_s in _SETTLE_S if wait_s > max(settle_s, error.after_s)), _TIMER_S)
+                    too_short_s = max(settle_s, error.after_s)
+                    settle_s = next((wait_s for wait_s in _SETTLE_S if wait_s > too_short_s), _TIMER_S)
                     search.tried.clear()
 
 
