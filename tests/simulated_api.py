@@ -16,7 +16,7 @@ import json
 import threading
 import time
 from contextlib import chdir, closing, suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from tempfile import mkdtemp
@@ -186,6 +186,12 @@ class Api(Service):
         if any(map(outcome.is_repeat, decided)) or (decided and not self.run().differences):
             return "invalid"
         return "unknown" if found or self.questions else "valid"
+
+
+def change_promises(monkeypatch, **promised):
+    """Let each description promise something else, as that of a system of programs would."""
+    of_scenario = promises.of_scenario
+    monkeypatch.setattr(promises, "of_scenario", lambda described: replace(of_scenario(described), **promised))
 
 
 def _send_load(rig, renaming, standard, fault):

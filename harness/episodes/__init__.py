@@ -13,6 +13,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     differences         what is wrong with the effects of one episode
     calls, endings      the same if its last request was not acknowledged, or if it may end otherwise
     batches             the same if it may have taken effect in part, or reports a failure inside a 200
+    overtaking          the same if a request may have overtaken an earlier one
     orphans             the effects of a request whose response, with their id, has not come
     shared              what is wrong with the effects that belong to no single episode
     outcome             both, for a whole run

@@ -10,12 +10,12 @@ An episode ends at its first call that is not acknowledged, since its later step
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from http import HTTPStatus
 
 from onceproof.harness.episodes.batches import BatchJudge
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference, Doubt, EpisodeJudge, in_doubt
 from onceproof.harness.episodes.effect import REPEATED, STATUS, UNSTORED_ID, Effect, differing_fields
+from onceproof.harness.episodes.overtaking import OvertakingJudge
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -40,6 +40,7 @@ class CallJudge:
         self._tables = tables
         self._judge = EpisodeJudge(standard, promises, tables)
         self._batches = BatchJudge(standard, promises, tables)
+        self._overtaking = OvertakingJudge(standard, promises)
 
     def of_copy(self, copy: Copy, effects: Sequence[Effect]) -> Judged:
         """Return what is wrong with the effects of an episode."""
@@ -47,7 +48,7 @@ class CallJudge:
         if not self._standard.statuses:  # it has no calls
             return judged
         unexplained = self._batches.without_failures(effects, judged.differences)
-        differences = [self._unless_overtaken(copy, difference) for difference in unexplained]
+        differences = [self._overtaking.unless_overtaken(found, copy.length, effects) for found in unexplained]
         if copy.retried:
             differences = self._after_retries(copy, effects, differences)
         return replace(judged, differences=[*differences, *self._of_unseen_steps(copy)])
@@ -119,24 +120,6 @@ class CallJudge:
             else:
                 differences.append(replace(difference, doubt=difference.doubt or "differs", is_allowed=False))
         return differences
-
-    def _unless_overtaken(self, copy: Copy, difference: Difference) -> Difference:
-        """A response may come before the other effects, and a later call for the same thing may then prevent them."""
-        overtaken = {step for earlier in self._standard.follows[: copy.length] for step in earlier}
-        if not overtaken or difference.cls == "phantom":
-            return difference
-        is_of_earlier = difference.cls == "lost" and overtaken.issuperset(difference.steps)
-        is_of_earlier &= difference.output not in self._standard.reads
-        may_have_met_other_state = self._promises.may_compensate and any(map(self._may_be_passed_on, overtaken))
-        return in_doubt(difference, "overtaken") if is_of_earlier or may_have_met_other_state else difference
-
-    def _may_be_passed_on(self, step: int) -> bool:
-        """Return whether a call leaves anything from which another program could go on later, or says that it does."""
-        if self._standard.statuses[step] == HTTPStatus.ACCEPTED:
-            return True
-        written = (*self._standard.added_by(step), *self._standard.removed_by(step))
-        outputs = {effect.output for effect in written}.difference(self._standard.responses)
-        return bool(outputs or self._standard.emptied or self._standard.shares_rows)
 
     def _after_retries(self, copy: Copy, effects: Sequence[Effect], found: Sequence[Difference]) -> list[Difference]:
         """A retry is acknowledged only if it gets the usual body. One that is refused must find the work done."""

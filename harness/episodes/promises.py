@@ -17,7 +17,7 @@ class Promises:
     `hides_work` is whether the program may hold inputs where no run can look: in files, in another service, or behind
     a position that it does not commit. It `may_compensate` if one of its programs reads an output.
     `endings` has the values of fields that mark the other endings which the user allows, and `has_invariants` is
-    whether queries check those.
+    whether queries check those. Only programs that serve no requests write the `downstream` outputs.
     """
 
     default: Guarantee = "exactly-once"
@@ -29,6 +29,7 @@ class Promises:
     independent: bool = False
     hides_work: bool = False
     may_compensate: bool = False
+    downstream: Collection[str] = ()
     has_invariants: bool = False
     endings: Mapping[str, Collection[str]] = field(default_factory=dict)
 
@@ -61,6 +62,16 @@ def of_scenario(scenario: Scenario) -> Promises:
         independent=scenario.episodes.independent,
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
         may_compensate=any(name in scenario.outputs for stage in app.stages.values() for name in stage.reads),
+        downstream=_downstream_outputs(scenario),
         endings=scenario.episodes.endings,
         has_invariants=bool(scenario.episodes.invariants),
     )
+
+
+def _downstream_outputs(scenario: Scenario) -> set[str]:
+    """`scenario.pipeline` knows this too, but needs the user's files, which a stored run may have outlived."""
+    assert scenario.app is not None
+    stages = scenario.app.stages.values()
+    requests = {name for name, load in scenario.loads.items() if load.http}
+    of_apis = {output for stage in stages if requests.intersection(stage.reads) for output in stage.writes}
+    return {output for stage in stages for output in stage.writes} - of_apis

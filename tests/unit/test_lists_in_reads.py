@@ -1,11 +1,8 @@
 """A list in the response to a GET may be short because of a loss, a repeated removal or a compensation."""
 
-from dataclasses import replace
-
 import pytest
 
-from onceproof.harness.episodes import promises
-from tests.simulated_api import Api
+from tests.simulated_api import Api, change_promises
 from tests.unit.test_request_misjudgements import id_in_path
 
 pytestmark = pytest.mark.usefixtures("steps_without_pauses")
@@ -19,8 +16,7 @@ def service(tmp_path, monkeypatch):
     def draft(handle, *requests, **promised):
         api = Api(tmp_path, "", handle)
         api.draft("\n###\n".join(requests), yes=("*.repeats", "without-effect"))
-        of_scenario = promises.of_scenario
-        monkeypatch.setattr(promises, "of_scenario", lambda scenario: replace(of_scenario(scenario), **promised))
+        change_promises(monkeypatch, **promised)
         return api
 
     return draft
