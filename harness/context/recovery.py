@@ -58,7 +58,7 @@ def has_work(context: FaultContext, worker: int) -> bool:
     """Return whether a worker has partitions, or may have. A program beside others that takes no input may be idle."""
     pipeline = context.names.pipeline
     stage = pipeline.stage_of(worker)
-    if pipeline.expectation.episodes and stage.name and not (stage.reads or stage.serves):
+    if pipeline.expectation.episodes and stage.name and not stage.takes_input:
         is_alone = len(context.workers.incarnations.of_stage(stage)) == 1  # otherwise one may only stand by
         return is_alone and context.history.events().first(Outcome, source=f"worker-{worker}") is not None
     return context.workers.assignments(stage).get(worker) != set()

@@ -195,7 +195,7 @@ def _await_silent_programs(context: FaultContext) -> None:
 
 def shows_no_readiness(stage: Stage, ready: str) -> bool:
     """Return whether a program neither reads a topic nor takes requests, and its key `ready` names no other sign."""
-    return progress.ready(ready)[0] in ("group", "reading") and not (stage.reads or stage.serves)
+    return progress.ready(ready)[0] in ("group", "reading") and not stage.takes_input
 
 
 def _unassigned(context: FaultContext, stage: Stage) -> str:

@@ -147,6 +147,11 @@ class Stage:
     serves: tuple[str, ...] = ()
     writes: tuple[str, ...] = ()
 
+    @property
+    def takes_input(self) -> bool:
+        """Whether it reads a source or a sink, or serves requests. The relay of an outbox does neither."""
+        return bool(self.reads or self.serves)
+
 
 @dataclass(frozen=True, kw_only=True)
 class Service:

@@ -21,7 +21,7 @@ def _finding(run: Run, finding: Finding) -> Episode | None:
 
 def _has_unseen_outbox(run: Run) -> bool:
     """Return whether a relay gets its work from a place that no run reads, where the request may be safe."""
-    has_relay = any(stage.writes and not (stage.reads or stage.serves) for stage in run.pipeline.stages)
+    has_relay = any(stage.writes and not stage.takes_input for stage in run.pipeline.stages)
     return has_relay and all(sink.traits.log for sink in run.pipeline.sinks)
 
 
