@@ -164,3 +164,19 @@ def test_init_waits_for_a_slow_relay_beside_a_consumer(tmp_path):
     drafted = tomllib.loads((shop / "chaos" / "app.toml").read_text())
     assert drafted["app"]["stages"]["api"]["writes"] == ["placed", "orders"]
     assert drafted["episodes"]["settle_s"] >= 7
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_init_names_the_program_that_is_behind(tmp_path):
+    shop = shutil.copytree(SHOP, tmp_path / "shop")
+    source = Path(__file__).with_name("forwards.py").read_text()
+    commit = "consumer.commit(asynchronous=False)"
+    gets_stuck = f"{commit}; print('ERROR cannot parse', flush=True); consumer.pause(consumer.assignment())"
+    (shop / "stuck.py").write_text(source.replace(commit, gets_stuck))
+    stages = ["--stage=reader=python stuck.py {bootstrap} paid", "--stage=api=python gateway.py wait"]
+    done = onceproof(shop, "init", shop / "chaos", "--sample=gateway.http", *stages)
+    assert done.returncode == 2, done.stdout + done.stderr
+    assert "; reader is behind; its log has: ERROR cannot parse; its output is in " in done.stderr
+    [log] = shop.rglob("init.log")
+    assert "ERROR cannot parse" in log.read_text()

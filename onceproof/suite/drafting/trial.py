@@ -83,10 +83,11 @@ def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
         built_in_database.check_publications(trial.start, trial.watch.logs)
         if not trial.has_started:  # a service around it has failed, whose last words the error has
             raise BadInput(str(error)) from None
-        built_in_database.check_driver(trial.start, trial.watch.log.read_text(errors="replace"))
+        program_log, lag_hint = trial.watch.find_suspect()
+        built_in_database.check_driver(trial.start, program_log.read_text(errors="replace"))
         log.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(trial.watch.log, log)
-        hint = trial.watch.absent_server() or http_apis.hint(trial.start, trial.called) or trial.watch.lagging()
+        shutil.copyfile(program_log, log)
+        hint = trial.watch.absent_server() or http_apis.hint(trial.start, trial.called) or lag_hint
         raise BadInput(f"{error}{hint}; its output is in {log}") from None
 
 

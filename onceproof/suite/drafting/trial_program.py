@@ -6,9 +6,6 @@ from pathlib import Path
 
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.admin_api.described import Partition
-from onceproof.harness.cluster.input_progress.group_offsets import GroupOffsets
-from onceproof.harness.cluster.input_progress.protocol import Reader
-from onceproof.harness.cluster.network import topology
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.logged_errors import last_error
@@ -21,7 +18,7 @@ from onceproof.run.episodes import outputs
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
 from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look
-from onceproof.suite.drafting import topic_reads
+from onceproof.suite.drafting import lag, topic_reads
 from onceproof.suite.drafting.programs import SETTLED_S
 from onceproof.suite.drafting.traffic import Traffic
 
@@ -95,7 +92,8 @@ class TrialProgram:
         if not self._inputs:
             return False
         now = time.monotonic()
-        ends = self._context.cluster.admin.offsets(self._partitions(self._inputs), "latest", "read_uncommitted")
+        cluster = self._context.cluster
+        ends = cluster.admin.offsets(lag.partitions(cluster, self._inputs), "latest", "read_uncommitted")
         if ends != self._ends:
             self._ends = ends
             self._sent_at = now
@@ -125,21 +123,12 @@ class TrialProgram:
 
     def _lags(self) -> dict[Partition, int]:
         found: dict[Partition, int] = {}
-        cluster = self._context.cluster
         committed = self._tracker.usage.committed
         uncommitted = self._tracker.memberships.assigned_topics() - {topic for _, topic in committed}
         for group in {group for group, _ in committed}:
             topics = uncommitted | {topic for other, topic in committed if other == group}
-            connection = cluster.connection(topology.OBSERVER_LANE)
-            reader = Reader(
-                admin=cluster.admin, connection=connection, group=group, partitions=self._partitions(topics)
-            )
-            may_end_with_marker = not topics.isdisjoint(self._traffic.in_transactions)
-            found |= GroupOffsets(reader).lag(exact=may_end_with_marker)
+            found |= lag.of_group(self._context.cluster, self._traffic, group, topics)
         return found
-
-    def _partitions(self, topics: Collection[str]) -> list[Partition]:
-        return [(topic, number) for topic in topics for number in self._context.cluster.admin.partitions(topic)]
 
     def _read_topic(self, topic: str) -> Written:
         cluster = self._context.cluster

@@ -7,9 +7,10 @@ import queue
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain
 from pathlib import Path
 from typing import Any
+
+from confluent_kafka import KafkaException
 
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until_none, with_log
@@ -25,7 +26,7 @@ from onceproof.harness.judge import contradictions
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, feeding, old_clients
+from onceproof.suite.drafting import built_in_database, feeding, lag, old_clients
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS
 from onceproof.suite.drafting.offers import Offers
@@ -78,31 +79,28 @@ class TrialWatch:
 
     @property
     def log(self) -> Path:
-        """That of the first program that has ended or is behind, or else of the one that was started last."""
+        """That of the first program that has ended, or else of the one that was started last."""
+        return self._log_of_ended_or(self._latest)
+
+    def find_suspect(self) -> tuple[Path, str]:
+        """Return the log that best explains a failed trial, and a hint at the first program with a lag, if any."""
+        for worker, program in enumerate(self._programs):
+            if self._has_lag(program):
+                error = last_error(self._instances.incarnations.process(worker).log)
+                hint = with_log(f"; {program.name or 'the program'} is behind", error)
+                return self._log_of_ended_or(worker), hint
+        return self.log, ""
+
+    def _log_of_ended_or(self, other_worker: int) -> Path:
         incarnations = self._instances.incarnations
         restarted = (worker for worker in range(self._latest) if incarnations.number(worker) > 1)
-        return incarnations.process(next(chain(restarted, self._behind()), self._latest)).log
+        return incarnations.process(next(restarted, other_worker)).log
 
-    def lagging(self) -> str:
-        """Return a hint at the first program whose group has a lag; empty if there is none."""
-        for worker in self._behind():
-            error = last_error(self._instances.incarnations.process(worker).log)
-            return with_log(f"; {self._programs[worker].name or 'the program'} is behind", error)
-        return ""
-
-    def _behind(self) -> Iterator[int]:
-        for worker, program in enumerate(self._programs):
-            if any(map(self._has_lag, program.committed)):
-                yield worker
-
-    def _has_lag(self, group: str) -> bool:
-        admin = self._run.cluster.admin
-        try:
-            committed = admin.group_offsets(group)
-            ends = admin.offsets(list(committed), "latest", "read_committed") if committed else {}
-        except AdminError:
-            return False
-        return any(ends[place] - offset > 1 for place, (offset, _) in committed.items())  # the last may be a marker
+    def _has_lag(self, program: Program) -> bool:
+        with suppress(AdminError, DeadlineError, KafkaException):  # these must not hide why the trial has failed
+            groups = program.committed.items()
+            return any(lag.of_group(self._run.cluster, self.traffic, group, topics) for group, topics in groups)
+        return False
 
     @property
     def logs(self) -> Path:
