@@ -17,7 +17,7 @@ from onceproof.verifiers.collect import model_query, records, schemas, selection
 from onceproof.verifiers.evidence.tables import IS_ODD
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark import values
-from onceproof.verifiers.spark.frames import is_empty
+from onceproof.verifiers.spark.frames import each_row, is_empty
 
 
 def required_sinks(pipeline: Pipeline) -> list[Sink]:
@@ -82,4 +82,4 @@ class Deliveries:
             content = F.struct(*parts, (F.col("partition") - source.first_index).alias("partition"))
             frames.append(load.select("number", identity.alias("id"), content.alias("content")))
         described = reduce(DataFrame.unionAll, frames).where("id IS NOT NULL").join(inputs, "number")
-        return [DueInput(**row.asDict(recursive=True)) for row in described.collect()]
+        return [DueInput(**row.asDict(recursive=True)) for row in each_row(described)]

@@ -1,5 +1,8 @@
 """Rows of frames reach Python as they are in Spark."""
 
+import re
+from pathlib import Path
+
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
@@ -37,3 +40,13 @@ def test_strings_of_a_written_table_are_read_back(spark, tmp_path):
     names = [(f"orders-{i // 70}-{'input' if i % 3 else 'output'}", i) for i in range(3_000)]
     write(small(spark, names, "topic string, offset bigint"), tmp_path / "table")
     assert [tuple(row) for row in rows(spark.read.parquet(str(tmp_path / "table")).orderBy("offset"))] == names
+
+
+def test_no_other_module_fetches_rows():
+    """PySpark leaves the socket of a result open, which fails a user's test if warnings are errors."""
+    root = Path(__file__).parents[2]
+    folders = ("harness", "faults", "workloads", "verifiers", "onceproof")
+    sources = {path: path.read_text() for folder in folders for path in (root / folder).rglob("*.py")}
+    fetch = re.compile(r"(?<!gc)\.(collect|toArrow|toPandas|toLocalIterator)\(\)")
+    found = {path.name for path, text in sources.items() if "from pyspark" in text and fetch.search(text)}
+    assert found == {"frames.py", "stock_job.py"}  # the second is the benchmark's peer, in a process of its own
