@@ -278,10 +278,10 @@ def test_a_declined_order_that_is_recorded_as_such_is_no_phantom(tmp_path):
 def test_a_rejection_that_leaves_what_a_rejected_sample_leaves_is_left_open(tmp_path):
     def handle(world, request):
         world.sql("INSERT INTO attempts VALUES (?)", request.body["id"])
-        if world.is_hit("locked"):
-            return 409, None
         if request.body["cents"] > 1000:
             return 422, None
+        if world.is_hit("locked"):
+            return 409, None
         insert(world, request.body)
         return (409 if world.is_hit("conflict-after") else 201), None
 
