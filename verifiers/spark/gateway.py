@@ -16,7 +16,7 @@ from pyspark import SparkConf
 
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import HarnessError
-from onceproof.verifiers.spark import jvm, kept_jvm, shortcuts
+from onceproof.verifiers.spark import java_objects, jvm, kept_jvm, shortcuts
 from onceproof.verifiers.spark import settings as spark_settings
 
 _LAUNCH_DEADLINE_S = 600.0  # it downloads what `spark.jars.packages` names
@@ -49,6 +49,7 @@ def launch(conf: SparkConf, variables: dict[str, str]) -> Any:
         folder = variables.get("SPARK_CONF_DIR")
         hint = f"; it read the settings in SPARK_CONF_DIR, {folder}" if folder else ""
         raise HarnessError(f"Spark's JVM ended as soon as it started{hint}")
+    java_objects.free_with_next_call(gateway)
     return gateway
 
 
