@@ -174,8 +174,12 @@ def test_init_names_the_program_that_is_behind(tmp_path):
     commit = "consumer.commit(asynchronous=False)"
     gets_stuck = f"{commit}; print('ERROR cannot parse', flush=True); consumer.pause(consumer.assignment())"
     (shop / "stuck.py").write_text(source.replace(commit, gets_stuck))
+    # Two records must stay in one partition, because a lag of 1 may be a commit that is one too low.
+    orders = [json.dumps({"id": "A-1001", "customer": "C-2001", "cents": cents}) for cents in (1250, 4999, 730)]
+    request = "###\nPOST http://localhost:8080/orders\nContent-Type: application/json\n\n"
+    (shop / "one_key.http").write_text("".join(f"{request}{order}\n\n" for order in orders))
     stages = ["--stage=reader=python stuck.py {bootstrap} paid", "--stage=api=python gateway.py wait"]
-    done = onceproof(shop, "init", shop / "chaos", "--sample=gateway.http", *stages)
+    done = onceproof(shop, "init", shop / "chaos", "--sample=one_key.http", *stages)
     assert done.returncode == 2, done.stdout + done.stderr
     assert "; reader is behind; its log has: ERROR cannot parse; its output is in " in done.stderr
     [log] = shop.rglob("init.log")
