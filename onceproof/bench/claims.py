@@ -120,7 +120,7 @@ class _Runner:
 
     def topic(self, partitions: int) -> str:
         """Make a topic, after the one before was deleted, and return its name."""
-        admin = self._cluster.admin
+        admin = self._cluster.patient_admin
         if self._number:
             admin.delete_topics([f"bench-{self._number}"])
         self._number += 1

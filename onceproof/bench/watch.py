@@ -46,7 +46,7 @@ def _watched(
 ) -> dict[tuple[int, int], float]:
     names = [f"bench-{secrets.token_hex(4)}" for _ in range(pipelines)]
     bootstrap = cluster.bootstrap(topology.OBSERVER_LANE)
-    cluster.admin.create_topics(
+    cluster.patient_admin.create_topics(
         (f"{it}-{side}" for it in names for side in ("in", "out")), partitions=1, replicas=1, config={}
     )
     producer, numbers, found = (

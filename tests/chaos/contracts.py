@@ -47,7 +47,7 @@ class Party:
         self.admin, self._client = cluster.admin, client
         self._bootstrap = cluster.bootstrap(topology.OBSERVER_LANE)
         self.name = f"contract-{client}-{time.time_ns()}-{next(_numbers)}"
-        self.admin.create_topics([self.name], partitions=1, replicas=3, config={})
+        cluster.patient_admin.create_topics([self.name], partitions=1, replicas=3, config={})
         until("a leader", lambda: self.admin.partitions(self.name)[0].leader, deadline_s=20)
 
     def close(self) -> None:

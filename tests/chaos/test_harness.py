@@ -95,7 +95,7 @@ def test_two_clusters_of_two_homes_at_once(tmp_path: Path, monkeypatch: pytest.M
         assert clusters[1].folder.is_relative_to(tmp_path) and not clusters[0].folder.is_relative_to(tmp_path)
         names = [cluster.address.name for cluster in clusters]
         for cluster, partitions in zip(clusters, (1, 2), strict=True):
-            cluster.admin.create_topics(["mine"], partitions=partitions, replicas=3, config={})
+            cluster.patient_admin.create_topics(["mine"], partitions=partitions, replicas=3, config={})
         for cluster, partitions in zip(clusters, (1, 2), strict=True):
             assert until("its topic", partial(partitions_of, cluster, "mine"), deadline_s=20) == partitions
         assert [of_cluster(name)[0] for name in names] == [7, 7]
@@ -162,7 +162,7 @@ def test_a_cluster_that_does_not_start_says_why() -> None:
 def test_a_topic_is_configured_although_the_controllers_answer_late(chaos_cluster: Cluster) -> None:
     """The quorum is frozen for longer than the five seconds of one call."""
     admin, topic = chaos_cluster.admin, "configured-late"
-    admin.create_topics([topic], partitions=1, replicas=3, config={})
+    chaos_cluster.patient_admin.create_topics([topic], partitions=1, replicas=3, config={})
     try:
         for number in topology.CONTROLLERS:
             nodes(chaos_cluster).pause(f"controller{number}")

@@ -131,7 +131,7 @@ def test_samples_and_their_schema_come_from_a_topic(tmp_path, name, schema, mess
     registry, codec = EmbeddedRegistry(), schema_files.load(name, folder / schema, message, True)
     encode = encoders.encoder(codec, registry_url=registry.url, subject="orders-value")
     with pool.lease(ClusterSpec(), keep=True) as staging:  # while it is leased, `init` takes another one
-        staging.admin.create_topics(["orders"], partitions=2, replicas=3, config={})
+        staging.patient_admin.create_topics(["orders"], partitions=2, replicas=3, config={})
         producer = Producer({"bootstrap.servers": (bootstrap := staging.bootstrap(topology.OBSERVER_LANE))})
         for each in map(json.loads, (tmp_path / "orders.jsonl").read_text().splitlines()):
             producer.produce("orders", encode(encoders.Spelled(each["value"].encode())), each["key"])

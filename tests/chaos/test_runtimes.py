@@ -117,7 +117,7 @@ def test_a_suspended_cluster_answers_nobody_until_its_next_lease(runtime, tmp_pa
                 toxiproxy.getresponse()
         with pool.lease(ClusterSpec(), keep=True, suspend=True) as second:
             assert second.folder == first.folder
-            second.admin.create_topics(["awake"], partitions=3, replicas=3, config={})
+            second.patient_admin.create_topics(["awake"], partitions=3, replicas=3, config={})
             await_leaders(second.admin, ["awake"], partitions=3, replicas=3)
             monkeypatch.setenv("ONCEPROOF_KEEP_S", "1")
     until("the idle cluster to be removed", lambda: not first.folder.exists(), deadline_s=90)

@@ -77,7 +77,7 @@ def serializer(format, client, folder, conf):
 @pytest.mark.parametrize("format", ["avro", "protobuf", "json"])
 def test_ids_in_headers_and_in_front_are_read_alike(chaos_cluster, url, tmp_path, monkeypatch, format):
     name, bootstrap = f"ids-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
-    chaos_cluster.admin.create_topics([name], partitions=1, replicas=3, config={})
+    chaos_cluster.patient_admin.create_topics([name], partitions=1, replicas=3, config={})
     write_protos(tmp_path)
     sent = []
     with SchemaRegistryClient({"url": url}) as client:

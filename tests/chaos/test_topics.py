@@ -64,7 +64,7 @@ class Written:
     def __init__(self, cluster: Cluster) -> None:
         self.admin: Admin = cluster.admin
         self.bootstrap, self.name = cluster.bootstrap(topology.OBSERVER_LANE), f"topics-{time.time_ns()}"
-        self.admin.create_topics([self.name], partitions=2, replicas=3, config={})
+        cluster.patient_admin.create_topics([self.name], partitions=2, replicas=3, config={})
         self.producer = Producer({"bootstrap.servers": self.bootstrap, "transactional.id": self.name, "log_level": 3})
         self.producer.init_transactions(_CALL_S)
         self.began_ms = round(time.time() * 1000)
@@ -163,7 +163,7 @@ def test_markers_and_aborted_records_do_not_remain(written: Written, first: int,
 
 def test_records_remain_behind_those_that_were_deleted(chaos_cluster: Cluster, capfd) -> None:
     name, bootstrap = f"topics-purged-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
-    chaos_cluster.admin.create_topics([name], partitions=1, replicas=3, config={})
+    chaos_cluster.patient_admin.create_topics([name], partitions=1, replicas=3, config={})
     producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True})
     for _ in range(5):
         producer.produce(name, b"x")
@@ -177,7 +177,7 @@ def test_records_remain_behind_those_that_were_deleted(chaos_cluster: Cluster, c
 @pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])
 def test_each_codec_and_more_records_than_a_poll_gives(chaos_cluster: Cluster, codec: str) -> None:
     name, bootstrap = f"topics-{codec}-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
-    chaos_cluster.admin.create_topics([name], partitions=1, replicas=3, config={})
+    chaos_cluster.patient_admin.create_topics([name], partitions=1, replicas=3, config={})
     producer = Producer({"bootstrap.servers": bootstrap, "compression.type": codec, "enable.idempotence": True})
     for number in range(_MANY):
         producer.produce(name, b"%012d" % number + b"x" * (number % 7 * 150), headers=[(HEADER, _RIGHT)])
@@ -208,7 +208,7 @@ def test_a_start_that_was_deleted_fails(chaos_cluster: Cluster) -> None:
 
 def test_transactions_that_overlap_in_many_fetches(chaos_cluster: Cluster, monkeypatch) -> None:
     name, bootstrap = f"topics-mixed-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
-    chaos_cluster.admin.create_topics([name], partitions=1, replicas=1, config={})
+    chaos_cluster.patient_admin.create_topics([name], partitions=1, replicas=1, config={})
     producers = [Producer({"bootstrap.servers": bootstrap, "transactional.id": f"{name}-{n}"}) for n in range(3)]
     for producer in producers:
         producer.init_transactions(_CALL_S)

@@ -28,7 +28,7 @@ class Lane:
         self.cluster, self.admin = cluster, cluster.admin
         self.journal: list[dict[str, Any]] = []
         self.topic = f"wire-{time.time_ns()}"
-        self.admin.create_topics([self.topic], partitions=1, replicas=3, config={})
+        cluster.patient_admin.create_topics([self.topic], partitions=1, replicas=3, config={})
         until("a leader", lambda: self.admin.partitions(self.topic)[0].leader, deadline_s=20)
         self.links = topology.lane_links(_LANE)
         cluster.put_wire(self.links, self.journal.append)
