@@ -20,6 +20,7 @@ class Module:
     """
 
     def __init__(self, source):
+        self.source = source
         tree = ast.parse(source)
         nodes = list(ast.walk(tree))
         self.constants = [each for each in tree.body if isinstance(each, ast.Assign)]

@@ -1,7 +1,6 @@
 """Rows of frames reach Python as they are in Spark."""
 
 import re
-from pathlib import Path
 
 import pytest
 from pyspark.errors import PySparkException
@@ -9,6 +8,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.spark.frames import columns, rows, small
+from tests.unit import source_trees
 
 
 def test_columns_have_the_values_of_the_rows(spark: SparkSession) -> None:
@@ -44,9 +44,8 @@ def test_strings_of_a_written_table_are_read_back(spark, tmp_path):
 
 def test_no_other_module_fetches_rows():
     """PySpark leaves the socket of a result open, which fails a user's test if warnings are errors."""
-    root = Path(__file__).parents[2]
-    folders = ("harness", "faults", "workloads", "verifiers", "onceproof")
-    sources = {path: path.read_text() for folder in folders for path in (root / folder).rglob("*.py")}
     fetch = re.compile(r"(?<!gc)\.(collect|toArrow|toPandas|toLocalIterator)\(\)")
-    found = {path.name for path, text in sources.items() if "from pyspark" in text and fetch.search(text)}
-    assert found == {"frames.py", "stock_job.py"}  # the second is the benchmark's peer, in a process of its own
+    with_spark = {path: each.source for path, each in source_trees.modules().items() if "from pyspark" in each.source}
+    found = {path for path, source in with_spark.items() if fetch.search(source)}
+    # The second is the benchmark's peer, in a process of its own.
+    assert found == {"verifiers/spark/frames.py", "onceproof/bench/stock_job.py"}
