@@ -279,7 +279,7 @@ def test_a_rejection_that_leaves_what_a_rejected_sample_leaves_is_left_open(tmp_
     def handle(world, request):
         world.sql("INSERT INTO attempts VALUES (?)", request.body["id"])
         if request.body["cents"] > 1000:
-            return 422, None
+            return (409 if world.is_hit("rejected-otherwise") else 422), None
         if world.is_hit("locked"):
             return 409, None
         insert(world, request.body)
@@ -288,6 +288,7 @@ def test_a_rejection_that_leaves_what_a_rejected_sample_leaves_is_left_open(tmp_
     too_dear = 'POST /orders\n\n{"id": "A-1002", "cents": 5000}\n'
     api = drafted(tmp_path, handle, too_dear, ORDER, schema=f"{ORDERS} CREATE TABLE attempts (ref text)")
     assert api.findings("locked") == {("attempts", "differs")}
+    assert api.findings("rejected-otherwise") == set()
     assert api.findings("conflict-after") == {("orders", "phantom"), ("attempts", "phantom")}
 
 
