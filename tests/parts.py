@@ -28,7 +28,7 @@ PYTEST = (sys.executable, "-m", "pytest", "-p", _PLUGIN, "--untraced")  # tracin
 # Seconds on two cores, by which shards are cut. A part that is not listed counts as an average one.
 DURATIONS = ROOT / "tests" / "durations.json"
 _IN_TWO = ("-n2", "--dist=loadgroup", "--max-worker-restart=0")  # after a restart, xdist may wait for ever
-_WITHOUT_CLUSTER = ("check", "unit", "releases", "mutants", "replays")
+_WHOLE_IN_A_RELEASE = ("check", "unit", "releases", "mutants", "replays")  # of these, `releases` starts a cluster
 _LIVE = (*PYTEST, "-m", "not replayed")
 
 
@@ -47,7 +47,7 @@ def all_parts(seed=None):
 def release_parts(seed=None):
     live = [*_LIVE, "--no-skips", *([] if seed is None else [f"--chaos-seed={seed}"])]
     return {
-        **{name: all_parts()[name] for name in _WITHOUT_CLUSTER},
+        **{name: all_parts()[name] for name in _WHOLE_IN_A_RELEASE},
         **{name: [*live, *tests] for name, tests in live_runs.by_part().items()},
     }
 
