@@ -18,8 +18,11 @@
 The last two need a server that the run has started. Each failure begins at a request or a response of an instance, and
 does not count without one. It ends sooner than `lasts_s` if the application has given up, as with `fail-output`.
 
-onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses the first
-response, then the second one after the next commit, and so on, `times` times in all.
+onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses `times`
+responses, with a commit between them, and each time goes one response further in a connection. If the application
+repeats up to six requests on its connections, such as a ping, an update and a commit, each of them loses a response.
+Where no connection carries 60 responses in two seconds, it may instead lose the first response, then the second one
+after the next commit, and so on. Which requests are hit then depends on timing.
 """
 
 import threading
@@ -42,6 +45,8 @@ _LASTS_S = {"answer-lost": 1, "outage": 35, "slow": 12, "killed": 3, "paused": 1
 _OF_OUR_SERVERS = ("killed", "paused")
 _QUICK = ("answer-lost", "outage")
 _ORDER = 232
+_STEP_WITHIN_S = 2.0
+_Arm = Callable[[Callable[[], None]], Callable[[], None]]
 
 
 class FailDependencySpec(OfAllInstances):
@@ -171,17 +176,24 @@ class _Failure:
     def lose_responses(self) -> bool:
         recovery = self._recovery
         drop = partial(self._proxies.break_links, self._links, "responses-lost", fault=recovery.id)
+        is_busy = False
         for nth in range(1, self._spec.times + 1):
             if nth > 1 and not recovery.until(partial(self._has_committed, time.monotonic()), recovery.patience_s):
                 break
             self._restore_later(close=True)
-            if not self._strike_at("response", nth, drop):
+            if (nth == 1 or is_busy) and self._strike(partial(self._tap.before_step, nth), drop, _STEP_WITHIN_S):
+                is_busy = True
+            elif not self._strike_at("response", nth, drop):
                 return nth > 1
             recovery()
         return True
 
     def _strike_at(self, direction: Direction, nth: int, action: Callable[[], None], *, drops: bool = False) -> bool:
         """Act before the nth request or response from now on, and return whether that has come."""
+        return self._strike(partial(self._tap.before, direction, nth), action, self._recovery.patience_s, drops=drops)
+
+    def _strike(self, arm: _Arm, action: Callable[[], None], within_s: float, *, drops: bool = False) -> bool:
+        """Give an action to the tap through `arm`, and return whether it was done in time."""
         recovery = self._recovery
         done = threading.Event()
         began = 0.0
@@ -194,8 +206,12 @@ class _Failure:
             if drops:
                 raise ConnectionAbortedError
 
-        recovery.undos.append(self._tap.before(direction, nth, act))
-        if not recovery.until(done.is_set, recovery.patience_s):
+        cancel = arm(act)
+        try:
+            recovery.until(done.is_set, within_s)
+        finally:
+            cancel()  # it waits for an action that has begun
+        if not done.is_set():
             return False
         recovery.fired()
         recovery.undos.insert(0, partial(self._record, began))

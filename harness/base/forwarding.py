@@ -22,14 +22,18 @@ class Forwarder(socketserver.ThreadingTCPServer):
     """Listens at a TCP address or a Unix socket until it is closed. Raises OSError when it cannot listen there.
 
     `targets` is `HOST:PORT,HOST:PORT`, or a function that returns these for the port of a client; none refuses it.
-    It may also be the path of a Unix socket. `on_chunk` is called before some bytes are passed on.
+    It may also be the path of a Unix socket. `on_chunk` is called before some bytes are passed on, with their direction
+    and their number among the chunks of that direction on their connection, from 1.
     """
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = 1024
 
     def __init__(
-        self, at: tuple[str, int] | Path, targets: Targets, on_chunk: Callable[[Direction], None] = lambda _: None
+        self,
+        at: tuple[str, int] | Path,
+        targets: Targets,
+        on_chunk: Callable[[Direction, int], None] = lambda *_: None,
     ) -> None:
         self._on_chunk = on_chunk
         self._targets, self._turns = targets, defaultdict[str, Iterator[int]](itertools.count)
@@ -67,9 +71,10 @@ class Forwarder(socketserver.ThreadingTCPServer):
             return target.dup()
 
     def _copy(self, source: socket.socket, target: socket.socket, direction: Direction) -> None:
+        numbers = itertools.count(1)
         with suppress(OSError):
             while data := source.recv(1 << 16):
-                self._on_chunk(direction)
+                self._on_chunk(direction, next(numbers))
                 target.sendall(data)
         with suppress(OSError):
             target.shutdown(socket.SHUT_WR)

@@ -7,6 +7,11 @@ from dataclasses import dataclass, field
 
 from onceproof.harness.base.forwarding import Direction
 
+# A program repeats a cycle of requests on a connection, such as a ping, an update and a commit. This number is a
+# multiple of each length from one to six, so responses that are so far apart belong to the same step of such a cycle.
+_ROUND = 60
+_OPENING = 30  # more responses than a client needs to open a session
+
 
 @dataclass
 class Hold:
@@ -27,7 +32,7 @@ class Tap:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._passed: Counter[Direction] = Counter()
-        self._due: dict[Callable[[], None], tuple[Direction, int]] = {}
+        self._due: dict[Callable[[], None], Callable[[Direction, int], bool]] = {}
         self._hold: Hold | None = None
 
     @property
@@ -40,14 +45,16 @@ class Tap:
 
         If the action raises OSError, the chunk is dropped and its connection is closed.
         """
-        with self._lock:
-            self._due[action] = direction, self._passed[direction] + nth
+        due = self._passed[direction] + nth
+        return self._once(action, lambda passing, _number: passing == direction and self._passed[direction] >= due)
 
-        def cancel() -> None:
-            with self._lock:
-                self._due.pop(action, None)
+    def before_step(self, step: int, action: Callable[[], None]) -> Callable[[], None]:
+        """Do as `before` does, for a response that is chosen by its number on its own connection.
 
-        return cancel
+        Successive values of `step` choose successive steps of the cycle that the connections repeat, however many
+        there are and whenever this is called. A connection that is short or quiet does not reach such a number.
+        """
+        return self._once(action, lambda passing, number: passing == "response" and number % _ROUND == _OPENING + step)
 
     def hold(self) -> Hold:
         """Begin to hold requests. The tables of one server share one hold."""
@@ -56,12 +63,13 @@ class Tap:
                 self._hold = Hold()
             return self._hold
 
-    def on_chunk(self, direction: Direction) -> None:
-        """Do what is due."""
+    def on_chunk(self, direction: Direction, number: int) -> None:
+        """Do what is due before the chunk with this number on its connection."""
         with self._lock:
             self._passed[direction] += 1
-            for action, moment in self._due.items():
-                if moment == (direction, self._passed[direction]):
+            for action, is_due in list(self._due.items()):
+                if is_due(direction, number):
+                    del self._due[action]
                     action()
             hold = self._hold
             if hold is None or hold.ended.is_set() or direction != "request" or (hold.is_reached and not hold.is_wide):
@@ -70,3 +78,13 @@ class Tap:
         hold.ended.wait()  # until its fault is undone
         if hold.is_wide:
             raise ConnectionAbortedError
+
+    def _once(self, action: Callable[[], None], is_due: Callable[[Direction, int], bool]) -> Callable[[], None]:
+        with self._lock:
+            self._due[action] = is_due
+
+        def cancel() -> None:
+            with self._lock:
+                self._due.pop(action, None)
+
+        return cancel
