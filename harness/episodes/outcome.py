@@ -16,6 +16,8 @@ from onceproof.harness.episodes.standard import Standard
 
 Damage = tuple[Copy, Difference]
 _Either = TypeVar("_Either", Difference, SharedDifference)
+# An episode with such a doubt has left the course of the standard, so nothing says when or where it ends.
+_UNSETTLED: Collection[Doubt] = ("may-come", "ends-otherwise", "overtaken")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,7 +40,7 @@ class Outcome:
     @property
     def may_change(self) -> bool:
         """Whether the program seems to hold work that it has not finished."""
-        return any(difference.doubt in ("may-come", "ends-otherwise") for difference in self.differences)
+        return any(difference.doubt in _UNSETTLED for difference in self.differences)
 
     @property
     def needs_control(self) -> bool:
@@ -121,7 +123,7 @@ def _doubt_of_totals(copies: Sequence[Copy], damages: Sequence[Damage], unproces
         return "not-processed"
     if not all(copy.in_order for copy in copies):
         return "no-order"
-    return "may-come" if any(difference.doubt in ("may-come", "ends-otherwise") for _, difference in damages) else ""
+    return "may-come" if any(difference.doubt in _UNSETTLED for _, difference in damages) else ""
 
 
 def _with_doubts(

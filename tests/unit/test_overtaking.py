@@ -11,6 +11,8 @@ PRODUCT = 'POST /products\n\n{"productId": "P-2001"}\n'
 ORDER = 'POST /orders\n\n{"id": "A-1001", "productId": "P-2001", "cents": 250}\n'
 SIGNUP = 'POST /signups\n\n{"userId": "U-3001"}\n'
 BILLS = "CREATE TABLE bills (id text PRIMARY KEY, cents int)"
+REVENUE = "CREATE TABLE revenue (name text PRIMARY KEY, cents int)"
+ADD = "INSERT INTO revenue VALUES ('all', ?) ON CONFLICT (name) DO UPDATE SET cents = cents + excluded.cents"
 CHARGE = "INSERT INTO bills VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET cents = cents + excluded.cents"
 
 
@@ -21,6 +23,17 @@ def handle(world, request):
         sign_up(world, request.body)
     elif not world.is_hit("leaves-nothing"):
         place(world, request.body)
+    return 202, None
+
+
+def handle_with_total(world, request):
+    if request.path == "/products":
+        return 201, None
+    world.produce("placed", request.body["id"], request.body)
+    if not world.is_hit("stops-halfway"):
+        world.sql(CHARGE, request.body["id"], request.body["cents"])
+        if not world.is_hit("not-added"):
+            world.sql(ADD, request.body["cents"])
     return 202, None
 
 
@@ -41,8 +54,8 @@ def place(world, order):
 
 @pytest.fixture
 def system(tmp_path, monkeypatch):
-    def draft(*requests, downstream=("bills", "welcomed")):
-        api = Api(tmp_path, BILLS, handle)
+    def draft(*requests, downstream=("bills", "welcomed"), handle=handle):
+        api = Api(tmp_path, f"{BILLS}; {REVENUE}", handle)
         api.draft("\n###\n".join(requests), yes=("*.repeats", "without-effect"))
         change_promises(monkeypatch, may_compensate=True, downstream=downstream)
         return api
@@ -52,6 +65,16 @@ def system(tmp_path, monkeypatch):
 
 def test_an_order_may_stop_at_a_program_that_does_not_know_its_product_yet(system):
     assert system(PRODUCT, ORDER).findings("stops-halfway") == {("bills", "overtaken")}
+
+
+def test_a_run_waits_for_such_an_order_as_for_any_work_that_is_held(system):
+    assert system(PRODUCT, ORDER).run("stops-halfway").may_change
+
+
+def test_a_total_may_lack_such_an_order_but_no_other(system):
+    api = system(PRODUCT, ORDER, handle=handle_with_total)
+    assert api.findings("stops-halfway") == {("bills", "overtaken"), ("revenue", "may-come")}
+    assert api.findings("not-added") == {("revenue", "wrong-aggregate")}
 
 
 def test_an_order_that_can_overtake_nothing_must_not_stop(system):
