@@ -18,11 +18,12 @@
 The last two need a server that the run has started. Each failure begins at a request or a response of an instance, and
 does not count without one. It ends sooner than `lasts_s` if the application has given up, as with `fail-output`.
 
-onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses `times`
-responses, with a commit between them, and each time goes one response further in a connection. If the application
-repeats up to six requests on its connections, such as a ping, an update and a commit, each of them loses a response.
-Where no connection carries 60 responses in two seconds, it may instead lose the first response, then the second one
-after the next commit, and so on. Which requests are hit then depends on timing.
+onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses up to two
+series of `times` responses, with a commit after each loss. The first series goes one response further in a connection
+each time. If the application repeats up to six requests on a connection, such as a ping, an update and a commit, each
+of them loses a response. That series may be left out where no connection carries 60 responses in two seconds. The
+second series counts over all connections, so it reaches short ones too: it loses the next response, then the second
+one, and so on. Which requests it hits depends on timing.
 """
 
 import threading
@@ -36,6 +37,7 @@ from onceproof.faults._cases import plan
 from onceproof.faults._recovery import OfAllInstances, Recovery, not_fired, then_recovers
 from onceproof.harness.base.forwarding import Direction
 from onceproof.harness.context.dependencies.protocols import Owned
+from onceproof.harness.context.dependencies.tap import Tap
 from onceproof.harness.context.fault import Case, FaultContext, FaultTraits, Key, Observed, PlannedFault, Scenario
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.record.events import Outcome, OutputsDisturbed
@@ -54,7 +56,7 @@ class FailDependencySpec(OfAllInstances):
 
     - `dependency`: the name of the dependency.
     - `mode`: `outage`, `answer-lost`, `slow`, `killed` or `paused`, as described above.
-    - `times`: how many responses `answer-lost` loses.
+    - `times`: how many responses `answer-lost` loses in each series.
     - `terminate`: whether all instances get SIGTERM after `lasts_s`, while the failure goes on.
     """
 
@@ -136,6 +138,27 @@ class FailDependency:
         return None
 
 
+def lose_in_series(
+    tap: Tap, times: int, patience_s: float, *, lose: Callable[[_Arm, float], bool], goes_on: Callable[[], bool]
+) -> bool:
+    """Lose responses by their step on a busy connection, then by a count over all. Return whether any was lost."""
+    has_lost = False
+    for step in range(1, times + 1):
+        if lose(partial(tap.before_step, step), _STEP_WITHIN_S):
+            has_lost = True
+            if not goes_on():
+                return True
+        elif not has_lost:  # no connection is busy
+            break
+    for nth in range(1, times + 1):
+        if not lose(partial(tap.before, "response", nth), patience_s):
+            break
+        has_lost = True
+        if nth < times and not goes_on():
+            break
+    return has_lost
+
+
 class _Failure:
     """The public methods begin a failure, and return whether the application has met it."""
 
@@ -174,19 +197,23 @@ class _Failure:
         return self._strike_at("request", 1, self._server.pause)
 
     def lose_responses(self) -> bool:
-        recovery = self._recovery
-        drop = partial(self._proxies.break_links, self._links, "responses-lost", fault=recovery.id)
-        is_busy = False
-        for nth in range(1, self._spec.times + 1):
-            if nth > 1 and not recovery.until(partial(self._has_committed, time.monotonic()), recovery.patience_s):
-                break
+        patience_s = self._recovery.patience_s
+        return lose_in_series(self._tap, self._spec.times, patience_s, lose=self._lose, goes_on=self._goes_on)
+
+    def _lose(self, arm: _Arm, within_s: float) -> bool:
+        """Close the connections in place of the response that `arm` chooses, and return whether that has come."""
+
+        def drop() -> None:
             self._restore_later(close=True)
-            if (nth == 1 or is_busy) and self._strike(partial(self._tap.before_step, nth), drop, _STEP_WITHIN_S):
-                is_busy = True
-            elif not self._strike_at("response", nth, drop):
-                return nth > 1
-            recovery()
-        return True
+            self._proxies.break_links(self._links, "responses-lost", fault=self._recovery.id)
+
+        is_lost = self._strike(arm, drop, within_s)
+        self._recovery()
+        return is_lost
+
+    def _goes_on(self) -> bool:
+        """Wait for the next commit, and return whether it has come."""
+        return self._recovery.until(partial(self._has_committed, time.monotonic()), self._recovery.patience_s)
 
     def _strike_at(self, direction: Direction, nth: int, action: Callable[[], None], *, drops: bool = False) -> bool:
         """Act before the nth request or response from now on, and return whether that has come."""
