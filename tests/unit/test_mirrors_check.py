@@ -7,6 +7,7 @@ import pytest
 
 from onceproof.harness.episodes import evidence
 from onceproof.harness.episodes.mirrors import mirror
+from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.record.events import Stalled
 from onceproof.verifiers.checks import mirrors
 from tests.unit.test_mirrors import ANN, CASES, mirror_of, plain
@@ -16,7 +17,7 @@ from tests.unit.test_mirrors import ANN, CASES, mirror_of, plain
 def judge(spark, tmp_path, monkeypatch):
     def judged(found, *, event=None, doubt=""):
         mirror.write(tmp_path / evidence.OF_RUN / mirror.FOLDER / "0", found)
-        outcome = SimpleNamespace(differences=[SimpleNamespace(doubt=doubt)])
+        outcome = Outcome(damages=(), shared=[SimpleNamespace(doubt=doubt)], allowed={})
         monkeypatch.setattr(mirrors.episodes, "of_run", lambda _: SimpleNamespace(outcome=outcome))
         events = SimpleNamespace(first=lambda kind: kind is event)
         plan = SimpleNamespace(faults=())
@@ -41,6 +42,8 @@ def test_spark_finds_what_the_fold_in_python_finds(judge, case):
     [
         (True, {"event": Stalled}, "has not come to rest"),
         (True, {"doubt": "may-come"}, "may still hold work"),
+        (True, {"doubt": "overtaken"}, "may still hold work"),
+        (True, {"doubt": "ends-otherwise"}, "may still hold work"),
         (False, {}, "still changed"),
     ],
 )

@@ -100,7 +100,7 @@ def _doubt(tables: Tables, about: About) -> str:
         return "the application has not come to rest"
     if not about.is_settled:
         return "the table or the topic still changed when the run ended"
-    if any(difference.doubt == "may-come" for difference in episodes.of_run(tables).outcome.differences):
+    if episodes.of_run(tables).outcome.may_change:
         return "the application may still hold work"
     return ""
 
