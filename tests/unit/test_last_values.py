@@ -3,6 +3,7 @@
 import gzip
 import random
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -84,7 +85,8 @@ def test_what_a_copy_or_a_lagging_replica_leaves_open(tmp_path):
     log = Log().send(-1, x="1").send(-1, y="1").send(-1, x=None).send(-1, y="2").send(-1, z="1").send(-1, z="2")
     leader = cleaned(log, 4, passes=2)
     cases = {"lags": [leader, log[:2]], "lags-little": [cleaned(log, 4), log[:2]], "torn": [log, [*log[:2], *log[3:]]]}
-    folders = cleaned_logs.write(tmp_path, cases, segments={"torn": [2, 3]}, codec=gzip.compress)
+    codec = partial(gzip.compress, mtime=0)  # the time in gzip's header would make the replicas differ
+    folders = cleaned_logs.write(tmp_path, cases, segments={"torn": [2, 3]}, codec=codec)
     done = judged(folders, stopped=False)
     lagging, torn = undecided(done)
     assert places(done) == [] and "(lags/0 offset 0 on broker 2), but one replica ends before" in lagging
