@@ -175,13 +175,13 @@ class _Failure:
     def cut(self) -> bool:
         self._restore_later(close=True)
         cut = partial(self._proxies.break_links, self._links, "cut", fault=self._recovery.id)
-        return self._strike_at("request", 1, cut, drops=True)
+        return self._strike_at("request", cut, drops=True)
 
     def delay(self) -> bool:
         self._restore_later(close=False)
         most_ms = round(1000 * (self._recovery.patience_s + self._spec.lasts_s))
         delay = partial(self._proxies.delay_responses, self._links, most_ms, fault=self._recovery.id)
-        return self._strike_at("response", 1, delay)
+        return self._strike_at("response", delay)
 
     def kill(self) -> bool:
         assert isinstance(self._server, Owned)  # `wrong_dependency`
@@ -194,7 +194,7 @@ class _Failure:
     def pause(self) -> bool:
         assert isinstance(self._server, Owned)
         self._recovery.undos.append(self._server.resume)
-        return self._strike_at("request", 1, self._server.pause)
+        return self._strike_at("request", self._server.pause)
 
     def lose_responses(self) -> bool:
         patience_s = self._recovery.patience_s
@@ -215,9 +215,9 @@ class _Failure:
         """Wait for the next commit, and return whether it has come."""
         return self._recovery.until(partial(self._has_committed, time.monotonic()), self._recovery.patience_s)
 
-    def _strike_at(self, direction: Direction, nth: int, action: Callable[[], None], *, drops: bool = False) -> bool:
-        """Act before the nth request or response from now on, and return whether that has come."""
-        return self._strike(partial(self._tap.before, direction, nth), action, self._recovery.patience_s, drops=drops)
+    def _strike_at(self, direction: Direction, action: Callable[[], None], *, drops: bool = False) -> bool:
+        """Act before the next request or response, and return whether that has come."""
+        return self._strike(partial(self._tap.before, direction, 1), action, self._recovery.patience_s, drops=drops)
 
     def _strike(self, arm: _Arm, action: Callable[[], None], within_s: float, *, drops: bool = False) -> bool:
         """Give an action to the tap through `arm`, and return whether it was done in time."""

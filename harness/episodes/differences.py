@@ -42,7 +42,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
 Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered", "phantom"]
-# With `ends-otherwise` and `may-come`, a run waits for the episode. One that just `differs` will stay as it is.
+# A run waits for an episode whose doubt is in `outcome._UNSETTLED`. One that just `differs` will stay as it is.
 Doubt = Literal[
     "",
     "ends-otherwise",
