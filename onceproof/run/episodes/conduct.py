@@ -6,45 +6,34 @@ Only if a fault must hit the program's first batch is it measured after the faul
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
-from copy import deepcopy
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.base.deadlines import coded, until, until_none
+from onceproof.harness.base.deadlines import coded, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
-from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, repairs, requests, standard, words
+from onceproof.harness.episodes import calm, outcome, promises, repairs
 from onceproof.harness.episodes.copies import STANDARD, Copy
-from onceproof.harness.episodes.fields import repeats_a_key
 from onceproof.harness.episodes.outcome import Outcome
-from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.standard import Moments, Standard
-from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
-from onceproof.harness.record.events import Finished, OddRecordsSent
 from onceproof.run import rest
 from onceproof.run.episodes import outputs, pending
-from onceproof.run.episodes.backdrop import Backdrop
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
-from onceproof.run.episodes.mirrors import Mirrors
-from onceproof.run.episodes.outputs import RunOutputs
-from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
+from onceproof.run.episodes.run_effects import RunEffects
 from onceproof.workloads.episodes.script import read_renaming
 
 _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that was sent in a burst
 _WRONG_S = 3.0
 _MISSING_S = 12.0
 _KEPT_S = 65.0
-_WRITE_DEADLINE_S = 5.0
-_UNDER_WAY_MAX = 500  # episodes that may have effects before the ledger has them
 _SNAPSHOT_S = 20.0  # for the records of the rows that were there before the start
 
 
@@ -57,34 +46,28 @@ class EpisodeConduct:
         self._pace = CommitPace(context.workers.tracker.profile)
         self._context = context
         self._folder = folder
-        self._master = master
         self._say = say
         self.promises = promises.of_scenario(context.plan.scenario)
         self._renaming = read_renaming(processes.sources(), processes.first_id)
         assert isinstance(context.workers, Instances)
         context.workers.dependencies.know_samples(self._renaming.steps)
         self.steps = len(self._renaming.steps)
-        self._outputs = self._new_outputs()
-        self._mirrors = Mirrors(context.plan.scenario, self.promises.waivers)
-        self._responses = Responses(folder.resolve() / "state")
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
-        self._backdrop = Backdrop([])
+        self._effects = RunEffects(
+            context, folder, master, renaming=self._renaming, promises=self.promises, timestamp_ms=self._timestamp_ms
+        )
+        self._mirrors = self._effects.mirrors
         self._before: Look = []
-        self._reader = self._new_reader()
-        self._standard: Standard | None = None
-        self._own_copies: list[Copy] = []
         self._sent: dict[str, int] = {}
-        self._tables = frozenset[str]()  # the outputs that were tables at the last look
         self.needs_control = False
 
     def look(self) -> Look:
         """Return what the outputs hold."""
-        return self._backdrop.remove(self._whole_look())
+        return self._effects.look()
 
-    def _whole_look(self) -> Look:
-        look = self._outputs.look() + self._responses.look()
-        self._tables = frozenset(output.name for output in look if output.is_table)
-        return look
+    @property
+    def _standard(self) -> Standard | None:
+        return self._effects.standard
 
     def is_behind(self) -> bool:
         """Return whether the program has a lag."""
@@ -108,16 +91,16 @@ class EpisodeConduct:
             # The program may still work on what it was seeded with.
             self._new_rig().settle(self._quiet_s, is_complete=self._mirrors.are_equal, patience_s=_SNAPSHOT_S)
         if any(fault.traits.before_start for fault in plan.faults):
-            self._backdrop = Backdrop(self.look())
+            self._effects.note_backdrop()
         if self._context.names.pipeline.takes_requests:
             is_ours = plan.scenario.workload.database == POSTGRESQL
             outputs.spread_sequences(self._context, self._context.workers.processes.database if is_ours else "")
             self._new_rig().note_reads(self._renaming)
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
-            self._reader = self._new_reader()
+            self._effects.begin_at(self._before)
             try:
-                self._standard = self._measure()
+                self._measure(is_late=False)
             except DeadlineError as error:
                 raise WorkloadError(f"the program has not processed the samples, before any fault: {error}") from error
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
@@ -143,12 +126,10 @@ class EpisodeConduct:
     def await_effects(self) -> None:
         """Wait until the effects are those of the standard, or have stopped changing. The lag is 0 by now."""
         if self._standard is None:
-            sources = self._context.names.pipeline.sources
-            self._sent = Counter(sources[number // STRIDE].name for copy in self._copies() for number in copy.numbers)
-            self._standard = replace(self._measure(), is_late=True)
+            self._sent = self._effects.inputs_by_source()
+            self._measure(is_late=True)
         if rest.follows_from_offsets(self._context.names.pipeline) and not self._mirrors.tables:
             return
-        sent = self._copies()
         look: Look | None = None
         last: Outcome | None = None
         changed_at = time.monotonic()
@@ -156,9 +137,9 @@ class EpisodeConduct:
 
         def remaining() -> str:
             nonlocal look, last, changed_at, has_told
-            if (latest := self._whole_look()) != look:
+            if (latest := self._effects.whole_look()) != look:
                 look = latest
-                if (found := self._outcome(sent, self._effects(latest, sent))) != last:
+                if (found := self._effects.outcome(latest)) != last:
                     last = found
                     changed_at = time.monotonic()
                 if self._mirrors.follow(latest):
@@ -184,16 +165,12 @@ class EpisodeConduct:
 
         The totals are right only if the load `is_resting`.
         """
-        if self._standard is None:
-            return [], Outcome(damages=(), shared=(), allowed={})
-        sent = self._copies() if is_resting else self._copies_so_far()
-        look = self._backdrop.remove(self._whole_look())
-        reader = deepcopy(self._reader)  # it learns from what it reads
-        return sent, self._outcome(sent, reader.read(look, self._episodes(sent) + _UNDER_WAY_MAX))
+        return self._effects.outcome_so_far(is_resting=is_resting)
 
     def count_around(self, moment: float) -> tuple[int, int]:
         """Return how many episodes of the load have begun until a moment, and how many since."""
-        return _count_around(self._copies_so_far()[len(self._own_copies) :], moment)
+        self._effects.update_ledger()
+        return self._effects.count_around(moment)
 
     @property
     def moves_totals(self) -> bool:
@@ -205,48 +182,20 @@ class EpisodeConduct:
         """The outputs on which the standard has effects."""
         return {*self._standard.outputs, *self._standard.shared_outputs} if self._standard else set()
 
-    def _copies_so_far(self) -> list[Copy]:
-        """Let the generator add the episodes that have ended to the ledger, and read them. Raises DeadlineError."""
-        parts = len(self._parts_of_copies())
-        self._context.workers.processes.children["generator"].send("change", change="write-copies")
-
-        def is_written() -> bool:
-            has_finished = self._context.history.events().first(Finished, source="generator") is not None
-            return has_finished or len(self._parts_of_copies()) > parts
-
-        until("the generator to write its ledger", is_written, deadline_s=_WRITE_DEADLINE_S, every_s=0.01)
-        return self._copies()
-
     def store(self) -> None:
         """Read all outputs afresh, since a log may have lost records, and write them among the run's tables."""
         if self._standard is None:
             return
-        sent = self._copies()
-        look = self._new_outputs().look() + self._responses.look(reads=False)
-        effects = self._effects(look, sent)
-        summary = evidence.Summary(
-            first_id=self._renaming.first_id,
-            samples=[words.of_step(step) for step in self._renaming.steps],
-            repeats_a_key=repeats_a_key(self._renaming.steps),
-            standard=self._standard,
-            tables=sorted(effects.tables),
-            highest_ids=sorted(effects.highest_ids),
-            unread=sorted(effects.unread),
-        )
-        evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
-        redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
-        if self._context.plan.scenario.episodes.invariants:
-            evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
-        self._mirrors.store(look, self._folder / evidence.OF_RUN, redaction.text)
-        found = self._outcome(sent, effects, pending.after_crash(self._context, self._folder, sent))
-        self.needs_control = self._without_vouched(found, sent).needs_control and not self.promises.independent
+        final = self._effects.final_look()
+        found = self._effects.store(final, pending.after_crash(self._context, self._folder, self._effects.copies()))
+        self.needs_control = self._without_vouched(found).needs_control and not self.promises.independent
 
-    def _without_vouched(self, found: Outcome, sent: Sequence[Copy]) -> Outcome:
+    def _without_vouched(self, found: Outcome) -> Outcome:
         """Return an outcome without the damages for which the calm episodes take the place of a control run."""
         since = calm.calm_since(self._context.plan.scenario, self._context.history.events())
         if since is None:
             return found
-        earlier, calm_ones = _count_around(sent[len(self._own_copies) :], since)
+        earlier, calm_ones = self._effects.count_around(since)
         if not calm.is_clean(found, since, earlier=earlier, calm=calm_ones):
             return found
         return replace(found, damages=[damage for damage in found.damages if not calm.can_vouch_for(damage[1])])
@@ -254,8 +203,7 @@ class EpisodeConduct:
     @property
     def load(self) -> tuple[int, int]:
         """The number of inputs that the generator has sent, and their timestamp."""
-        steady = (copy for copy in self._copies()[len(self._own_copies) :] if copy.mode != "bulk")
-        return sum(copy.length - bool(copy.ending) for copy in steady), self._timestamp_ms
+        return self._effects.steady_inputs(), self._timestamp_ms
 
     @property
     def _quiet_s(self) -> float:
@@ -280,14 +228,14 @@ class EpisodeConduct:
     def _may_repair(self, found: Outcome) -> bool:
         assert self._standard is not None
         responses = set(self._standard.responses)
-        tables = (self.outputs_reached & self._tables) - responses
+        tables = (self.outputs_reached & self._effects.tables) - responses
         others = (self.outputs_reached - tables) | responses
         return repairs.are_possible(found, self.promises, tables=tables, others=others)
 
     @coded("no-standard")
-    def _measure(self) -> Standard:
+    def _measure(self, *, is_late: bool) -> None:
         rig = self._new_rig()
-        episodes = self._episodes(self._copies())
+        episodes = self._effects.episodes
         sinks = self._context.names.pipeline.sinks
         required = {sink.name for sink in sinks if sink.least and not self.promises.waives(sink.name)}
         earlier = {output.name: output.items for output in self.look()}
@@ -296,7 +244,7 @@ class EpisodeConduct:
             return required <= {output.name for output in look if output.items != earlier.get(output.name, [])}
 
         def equals_the_burst(look: Look) -> bool:
-            of_episodes = self._reader.read(look, episodes).of_episodes
+            of_episodes = self._effects.read(look, episodes).of_episodes
             whole, burst = (of_episodes.get(episode, ()) for episode in (STANDARD, STANDARD + self.steps))
             return Counter(effect.output for effect in whole) >= Counter(effect.output for effect in burst)
 
@@ -312,12 +260,12 @@ class EpisodeConduct:
         rig.refuse_failures()
         whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=patience_s, needs_commits=True)
         rig.write_ledger()
-        self._own_copies = rig.copies
+        self._effects.own_copies = rig.copies
         self._sent = rig.sent
         moments = Moments(
             before=self._before, beginnings=beginnings, whole=whole, between=between, statuses=rig.statuses
         )
-        return standard.of_moments(self._reader, moments, steps=self.steps, episodes=episodes)
+        self._effects.adopt(moments, episodes=episodes, is_late=is_late)
 
     def _new_rig(self) -> Rig:
         processes = self._context.workers.processes
@@ -328,33 +276,3 @@ class EpisodeConduct:
         rig = Rig(self, sampled, self._folder / "ledger", self._timestamp_ms, waivers=self.promises.waivers)
         rig.sent = self._sent
         return rig
-
-    def _new_outputs(self) -> RunOutputs:
-        return RunOutputs(self._context, self._folder, self._master, self.promises.waivers)
-
-    def _new_reader(self) -> EffectReader:
-        return EffectReader(self._renaming, self._before, self.promises, began_s=self._timestamp_ms / 1000)
-
-    def _copies(self) -> list[Copy]:
-        return self._own_copies + evidence.read_copies(self._parts_of_copies())
-
-    def _parts_of_copies(self) -> list[Path]:
-        return sorted(self._folder.glob("ledger/copies-*.parquet"))
-
-    def _episodes(self, sent: Collection[Copy]) -> int:
-        return max([copies.first_of_load(self.steps), *(copy.episode + 1 for copy in sent)])
-
-    def _effects(self, look: Look, sent: Collection[Copy]) -> Effects:
-        return self._reader.read(self._backdrop.remove(look), self._episodes(sent))
-
-    def _outcome(self, sent: list[Copy], effects: Effects, unprocessed: Collection[int] = ()) -> Outcome:
-        assert self._standard is not None
-        odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
-        return outcome.of_run(
-            self._standard, self.promises, sent, effects, unprocessed=unprocessed, odd_records=odd_records
-        )
-
-
-def _count_around(of_load: Sequence[Copy], moment: float) -> tuple[int, int]:
-    later = sum(copy.began > moment for copy in of_load)
-    return len(of_load) - later, later
