@@ -9,18 +9,20 @@ import sqlite3
 import time
 import tomllib
 from collections import Counter
-from contextlib import chdir, closing
+from contextlib import chdir, closing, nullcontext
+from dataclasses import replace
 from itertools import islice, zip_longest
 from pathlib import Path
 
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.episodes import copies, promises
-from onceproof.harness.episodes.copies import STANDARD, Copy
+from onceproof.harness.episodes.blame import Blame, varying_outputs
+from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.episodes.standard import Moments
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes import outputs
+from onceproof.run.episodes.measuring import Measuring
 from onceproof.run.episodes.rig import common_timestamp_ms
 from onceproof.suite.drafting import draft, feeding
 from onceproof.suite.drafting.experiment.conduct import Experimenter, Load, StartAfresh
@@ -74,7 +76,6 @@ class World:
         self.topics = {}
         self.memory = {}
         self.copies = []
-        self.statuses = []
         self.failures = []
         self.draining_s = 0.0
         self.safe_quiet_s = 0
@@ -102,15 +103,28 @@ class World:
         return True
 
     def send(self, renaming, sent, **_):
-        turns = []
+        self.begin(renaming, sent)({})
+
+    def begin(self, renaming, sent, orders=None):
+        unsent = {}
         for copy in sent:
-            steps = renaming.steps[: copy.length]
-            records = [{"topic": step.source, **renaming.copy(step, copy.episode, {})} for step in steps]
-            turns.append([records] if copy.mode == "burst" else [[record] for record in records])
+            steps = [renaming.steps[step] for step in (orders or {}).get(copy.episode, range(copy.length))]
+            unsent[copy.episode] = [{"topic": step.source, **renaming.copy(step, copy.episode, {})} for step in steps]
             copy.began = copy.ended = float(len(self.copies))
             self.copies.append(copy)
-        for batches in zip_longest(*turns, fillvalue=()):
-            self.fault(self, [record for batch in batches for record in batch])
+
+        def send_within(limits):
+            turns = []
+            for copy in sent:
+                records = unsent[copy.episode]
+                due = limits.get(copy.episode, copy.length) - (copy.length - len(records))
+                turns.append([records[:due]] if copy.mode == "burst" else [[record] for record in records[:due]])
+                del records[:due]
+            for batches in zip_longest(*turns, fillvalue=()):
+                if batch := [record for records in batches for record in records]:
+                    self.fault(self, batch)
+
+        return send_within
 
     def send_alone(self, step, _index, first_id):
         self.send(Renaming([step], (), first_id), [Copy(episode=0, length=1, mode="burst")])
@@ -121,13 +135,28 @@ class World:
     def send_beginnings(self, renaming, mode):
         self.send(renaming, copies.beginnings(len(renaming.steps), mode))
 
-    def send_standard(self, renaming, mode, _quiet_s):
-        self.send(renaming, [Copy(episode=STANDARD, length=len(renaming.steps), mode=mode)])
-        return []
-
     def settle(self, *_, **__):
-        topics = [Written(name=name, items=list(records)) for name, records in self.topics.items()]
+        topics = [
+            Written(name=name, items=list(records), places=_places(records)) for name, records in self.topics.items()
+        ]
         return topics + outputs.scan(self._url)
+
+
+def _places(records):
+    return [(0, offset) for offset in range(len(records))]
+
+
+def measure(rig, renaming, promised, histories, withholding_records):
+    """Measure the standard as a run does. Return the load so far, and the number of its next episode."""
+    rig.note_reads(renaming)
+    measuring = Measuring(rig, renaming, promised, before=rig.settle(), quiet_s=0)
+    if histories:
+        measuring.send_histories(histories, withholding_records)
+    rig.send_beginnings(renaming, "burst")
+    measuring.send_standard(rig.settle(), "paced")
+    moments = measuring.conclude(rig.settle(), patience_s=0)
+    calm = Load(renaming=renaming, began_s=time.time(), moments=moments, copies=rig.copies, last=rig.settle())
+    return calm, measuring.first_free
 
 
 class Service:
@@ -195,25 +224,41 @@ class Service:
 
     def run(self, fault=World.deliver):
         """Return the outcome of 60 episodes by the draft. `fault` delivers the batches of the middle 20."""
+        return self._load(fault).judge(self.promises())[1]
+
+    def promises(self):
         with chdir(self.folder / "chaos"):
-            promised = promises.of_scenario(scenario.load(Path("app.toml")))
+            return promises.of_scenario(scenario.load(Path("app.toml")))
+
+    def status(self, fault):
+        """Return the verdict."""
+        outcome, blame = self._judged(fault)
+        if any(map(blame.is_proved, outcome.differences)):
+            return "invalid"
+        return "unknown" if outcome.differences or self.questions else "valid"
+
+    def _judged(self, fault):
+        """Return the outcome and the blame of a run, which has a control run if it needs one."""
+        promised = self.promises()
+        load = self._load(fault)
+        standard, outcome = load.judge(promised)
+        if not (outcome.histories or Blame(outcome, standard, promised).needs_control):
+            return outcome, Blame(outcome, standard, promised)
+        of_control, control = self._load(histories=outcome.histories).judge(promised)
+        outcome = load.judge(promised, of_control.ends)[1]
+        tables = [output.name for output in load.last if output.is_table]
+        varying = varying_outputs(standard, of_control, control, promised, tables)
+        return outcome, Blame(outcome, standard, promised, varying=varying)
+
+    def _load(self, fault=World.deliver, histories=()):
         renaming = Renaming(self.experiment.steps, self.experiment.fields, 400_000_000)
-        steps = len(renaming.steps)
         with self._start() as world:
-            before = world.settle()
-            world.send_beginnings(renaming, "burst")
-            beginnings = world.settle()
-            world.send_standard(renaming, "paced", 0)
-            moments = Moments(before=before, beginnings=beginnings, whole=world.settle())
-
-            def judge():
-                sent = {"renaming": renaming, "moments": moments, "copies": world.copies}
-                return Load(began_s=time.time(), last=world.settle(), **sent).judge(promised)
-
-            planned = copies.of_load(steps, 1, shortens=judge()[0].allows_short_episodes, spreads=False)
+            calm, first = measure(world, renaming, self.promises(), histories, nullcontext)
+            shortens = calm.judge(self.promises())[0].allows_short_episodes
+            planned = copies.of_load(len(renaming.steps), 1, shortens=shortens, spreads=False, first=first)
             for world.fault in (World.deliver, fault, World.deliver):
                 world.send(renaming, list(islice(planned, 20)))
-            return judge()[1]
+            return replace(calm, last=world.settle())
 
     def verdict(self, fault=World.deliver):
         """Return the class, or else the doubt, of each output that differs."""

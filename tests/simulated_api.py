@@ -5,6 +5,7 @@ def handle(world, request):             # request has method, path, headers and 
     world.commit()
     world.crash_at("after-commit")      # in a run with this fault: rolls back, and closes the connection
     world.produce("placed", key, value)
+    world.later(consumer)               # runs after the request, as a consumer of its record does
     return 201, {"id": 7}               # commits; a third item has headers
 
 api = Api(tmp_path, schema, handle)
@@ -15,7 +16,7 @@ api.verdict("after-commit")             # valid, invalid or unknown
 import json
 import threading
 import time
-from contextlib import chdir, closing, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import asdict, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -25,21 +26,18 @@ from types import SimpleNamespace
 from confluent_kafka import Producer
 
 from onceproof.harness.base.connection import Connection
-from onceproof.harness.episodes import evidence, outcome, promises
+from onceproof.harness.episodes import evidence, promises
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.episodes.standard import Moments
-from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.stores.store_traits import HTTP_API
 from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.suite.drafting import samples
-from onceproof.suite.drafting.experiment.conduct import Load
 from onceproof.suite.drafting.start import Start
 from onceproof.workloads.episodes.called_input import Disturbing
 from onceproof.workloads.episodes.script import Script, SpareLoad
 from onceproof.workloads.episodes.steady_load import SteadyLoad
 from onceproof.workloads.processes.streams import Ledger, Stream
-from tests.simulated import Service, World
+from tests.simulated import Service, World, measure
 
 _EPISODES_OF_A_PHASE = 8
 
@@ -81,6 +79,8 @@ class ApiWorld(World):
         super().__init__(file, schema, handle)
         self.trouble = ""
         self._reached = 0
+        self._is_withheld = False
+        self._unconsumed = []
         self._lock = threading.Lock()
         self.server = _Server(("127.0.0.1", 0), _Handler)
         self.server.world = self
@@ -90,6 +90,22 @@ class ApiWorld(World):
         self.server.shutdown()
         self.server.server_close()
         super().close()
+
+    @contextmanager
+    def withholding_records(self):
+        self._is_withheld = True
+        yield
+        self._is_withheld = False
+        self.consume()
+
+    def later(self, consumer):
+        """Let a consumer do something after the request, unless it gets no records now or is down."""
+        self._unconsumed.append(consumer)
+
+    def consume(self):
+        while self._unconsumed and not self._is_withheld and self.trouble != "consumer-down":
+            with self._database:
+                self._unconsumed.pop(0)()
 
     def commit(self):
         self._database.commit()
@@ -103,8 +119,12 @@ class ApiWorld(World):
             raise Crash
 
     def answer(self, request):
-        with self._lock, self._database:
-            return self._program(self, request)
+        with self._lock:
+            try:
+                with self._database:
+                    return self._program(self, request)
+            finally:
+                self.consume()
 
 
 class ApiRig(Rig):
@@ -159,33 +179,23 @@ class Api(Service):
 
     def run(self, fault=""):
         """Return the outcome of three phases. In the second, `fault` is a place in the program, hang-up or repeat."""
-        with chdir(self.folder / "chaos"):
-            promised = promises.of_scenario(scenario.load(Path("app.toml")))
-        renaming = Renaming(self.experiment.steps, self.experiment.fields, 400_000_000)
-        with self._start() as rig:
-            rig.note_reads(renaming)
-            before = rig.settle()
-            rig.send_beginnings(renaming, "burst")
-            beginnings = rig.settle()
-            between = rig.send_standard(renaming, "burst", 0)
-            whole = rig.settle()
-            moments = Moments(before=before, beginnings=beginnings, whole=whole, between=between, statuses=rig.statuses)
-            sent = {"renaming": renaming, "moments": moments, "began_s": time.time()}
-            standard = Load(copies=rig.copies, last=whole, **sent).judge(promised)[0]
-            self.copies = _send_load(rig, renaming, standard, fault)
-            return Load(copies=rig.copies + self.copies, last=rig.settle(), **sent).judge(promised)[1]
+        return self._judged(fault)[0]
 
     def findings(self, fault=""):
         """Return the class, or else the doubt, of each output that differs."""
         return {(found.output, found.doubt or found.cls) for found in self.run(fault).differences}
 
     def verdict(self, fault=""):
-        """Return the verdict by the rules of checks/episodes.py, with a control run."""
-        found = self.run(fault).differences
-        decided = [difference for difference in found if not difference.doubt]
-        if any(map(outcome.is_repeat, decided)) or (decided and not self.run().differences):
-            return "invalid"
-        return "unknown" if found or self.questions else "valid"
+        return self.status(fault)
+
+    def _load(self, fault="", histories=()):
+        renaming = Renaming(self.experiment.steps, self.experiment.fields, 400_000_000)
+        with self._start() as rig:
+            calm, first = measure(rig, renaming, self.promises(), histories, rig.world.withholding_records)
+            sent = _send_load(rig, renaming, calm.judge(self.promises())[0], fault, first)
+            if fault:
+                self.copies = sent
+            return replace(calm, copies=rig.copies + sent, last=rig.settle())
 
 
 def change_promises(monkeypatch, **promised):
@@ -194,12 +204,12 @@ def change_promises(monkeypatch, **promised):
     monkeypatch.setattr(promises, "of_scenario", lambda described: replace(of_scenario(described), **promised))
 
 
-def _send_load(rig, renaming, standard, fault):
+def _send_load(rig, renaming, standard, fault, first):
     script = Script(renaming, [rig.source])
     ledger = Ledger(rig.folder)
     stream = Stream(rig.source, Producer({"log_level": 0}), ledger, None, SpareLoad(script, "api"))
     told = {"sent": rig.sent, "groups": {}, "timestamp_ms": 0, "spreads": False, "statuses": standard.statuses}
-    load = SteadyLoad(script, [stream], {**told, "shortens": standard.allows_short_episodes})
+    load = SteadyLoad(script, [stream], {**told, "first_episode": first, "shortens": standard.allows_short_episodes})
     for rig.world.trouble in ("", fault, ""):
         if rig.world.trouble in ("hang-up", "repeat"):
             load.called["api"].disturbings.append(Disturbing(fault="f", how=fault, wanted=_EPISODES_OF_A_PHASE))

@@ -18,12 +18,14 @@ class Replay:
 
     `records` is the number of inputs of its first source, `began_ms` the time from which their timestamps count, and
     `schema_registry` the URL of its registry. `retired` has the retired keys of each source, as `KeysRetired` has.
+    A control run of episodes first measures the `histories`: the steps of each, and how many of them are awaited.
     """
 
     records: int
     began_ms: int
     schema_registry: str
     retired: Mapping[str, Sequence[tuple[int, int]]] = field(default_factory=dict)
+    histories: Sequence[tuple[tuple[int, ...], int]] = ()
 
 
 def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[str, Any]]:

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator
 
 from onceproof.harness.episodes import shared, words
-from onceproof.harness.episodes.effect import GENERATED_ID, LINKS, Effect, field_of
+from onceproof.harness.episodes.effect import GENERATED_ID, LINKS, field_of
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -11,12 +11,7 @@ from onceproof.harness.episodes.standard import Standard
 def steps_without_effect(standard: Standard, promises: Promises) -> list[int]:
     """Return the steps that change no compared effect of their own episode, and the reads that get an error."""
     writing = (step for step in range(standard.steps) if step not in (*standard.reading_steps, *standard.rolled_back))
-    return sorted([*(step for step in writing if not _changes(standard, promises, step)), *standard.failed_reads])
-
-
-def _changes(standard: Standard, promises: Promises, step: int) -> list[Effect]:
-    changed = (*standard.added_by(step), *standard.removed_by(step))
-    return [effect for effect in changed if not (promises.waives(effect.output) or effect.output in standard.responses)]
+    return sorted([*(step for step in writing if not standard.changes_by(step, promises)), *standard.failed_reads])
 
 
 def of_standard(
@@ -66,5 +61,5 @@ def _of_shared(standard: Standard, promises: Promises, tables: Collection[str]) 
 
 
 def _is_overwritten(standard: Standard, promises: Promises, step: int) -> bool:
-    changed = _changes(standard, promises, step)
+    changed = standard.changes_by(step, promises)
     return bool(changed) and set(changed).isdisjoint(standard.beginnings[-1])

@@ -62,11 +62,11 @@ def first_of_load(steps: int) -> int:
     return STANDARD + steps + 1
 
 
-def of_load(steps: int, seed: int, *, shortens: bool, spreads: bool) -> Iterator[Copy]:
-    """Yield the episodes of a load, without an end."""
+def of_load(steps: int, seed: int, *, shortens: bool, spreads: bool, first: int = 0) -> Iterator[Copy]:
+    """Yield the episodes of a load, without an end. The measuring may have used the numbers below `first`."""
     dice = random.Random(f"episodes {seed}")
     modes = [mode for mode in _MODES if spreads or mode != "spread"]
-    for episode in count(first_of_load(steps)):
+    for episode in count(max(first, first_of_load(steps))):
         is_short = shortens and dice.random() < _SHORTENED_SHARE
         length = dice.randint(1, steps) if is_short else steps
         yield Copy(episode=episode, length=length, mode=modes[episode % len(modes)])

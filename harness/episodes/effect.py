@@ -94,6 +94,12 @@ def without_ids(text: str) -> str:
     return _RESTORED.sub(GENERATED_ID, text)
 
 
+@lru_cache(maxsize=20_000)
+def restored_ids(effect: Effect) -> frozenset[str]:
+    """Return the ids of the samples that an effect has."""
+    return frozenset(restored for text in effect.cells.values() for restored in _RESTORED.findall(text))
+
+
 def only_lacks_elements(part: Effect, whole: Effect) -> bool:
     """Return whether one effect is another without the last elements of some lists."""
     present = {element for path in part.cells for element in _elements(path)}

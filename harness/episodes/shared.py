@@ -7,14 +7,15 @@ counted. A total that no episode moves proves nothing when it changes, since it 
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from decimal import Decimal
+from itertools import pairwise
 from typing import NamedTuple
 
 from onceproof.harness.episodes.cells import compared_places
-from onceproof.harness.episodes.differences import Class, Doubt
-from onceproof.harness.episodes.effect import Effect
+from onceproof.harness.episodes.differences import Class, Doubt, Doubted
+from onceproof.harness.episodes.effect import Effect, field_of
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.standard import Standard
@@ -31,8 +32,19 @@ class Total(NamedTuple):
     path: str
 
 
+class OpenEpisodes(NamedTuple):
+    """So many episodes may lack any of their steps in the totals, for the reason `doubt`.
+
+    They `may_exceed` their share too, if they have ended in another way.
+    """
+
+    episodes: int
+    doubt: Doubt
+    may_exceed: bool
+
+
 @dataclass(frozen=True, kw_only=True)
-class SharedDifference:
+class SharedDifference(Doubted):
     """A total that is not where the episodes, each with its `step`, should have moved it.
 
     If requests without an answer may have moved it too, anything from `expected` to `highest` may be right.
@@ -43,8 +55,6 @@ class SharedDifference:
     expected: Decimal
     actual: Decimal
     highest: Decimal | None = None
-    doubt: Doubt = ""
-    is_allowed: bool = False
 
     @property
     def output(self) -> str:
@@ -55,6 +65,11 @@ class SharedDifference:
     def went_too_far(self) -> bool:
         """Whether it has moved further than the episodes explain."""
         return (self.actual - self.expected) * self.step > 0
+
+    @property
+    def is_repeat(self) -> bool:
+        """Whether it is exactly what repeated steps give, which no total shows."""
+        return False
 
     @property
     def cls(self) -> Class:
@@ -95,67 +110,88 @@ def differences(
     standard: Standard,
     promises: Promises,
     effects: Effects,
+    lengths: Mapping[tuple[int, ...], int],
+    unsettled: OpenEpisodes,
     *,
-    episodes: int,
-    cut_short: Mapping[tuple[int, ...], int],
     odd_records: int = 0,
 ) -> list[SharedDifference]:
-    """Return the totals that are wrong after so many whole episodes.
+    """Return the totals that are wrong. `lengths` counts the episodes, by the numbers of steps that may have effects.
 
-    `cut_short` counts the other episodes, by the numbers of steps that may have taken effect.
     The run has also sent `odd_records` tombstones and poison records, which the program may count or pass on.
     """
+    # Only calls cut an episode short while it shares anything.
+    cut_short = {ends: count for ends, count in lengths.items() if standard.statuses and ends != (standard.steps,)}
+    episodes = sum(lengths.values()) - sum(cut_short.values())
     first = totals(standard.shared_after, promises, effects.tables)
     last = totals(effects.shared.items(), promises, effects.tables)
     steps = steps_of(standard, promises, effects.tables)
     if odd_records:
         last = {total: amount for total, amount in last.items() if total in first}
     has_new_rows = any(total.effect.output in effects.tables for total in last.keys() - first.keys())
-    by_length = _moves_by_length(standard, promises, effects.tables) if cut_short else []
-    found = []
+    by_length = _moves_by_length(standard, promises, effects.tables)
+
+    def doubts_of(difference: SharedDifference) -> Iterator[Doubt]:
+        total = difference.total
+        surplus = difference.actual - difference.expected
+        if promises.asks_about(difference.output, "repeats" if difference.went_too_far else "", {field_of(total.path)}):
+            yield "question"
+        if _is_cursor(difference, first.get(total), standard, effects):
+            yield "differs"
+        if difference.highest is not None or (cut_short and not by_length):
+            yield "unanswered"
+        elif not difference.step or total not in last or 0 < surplus <= odd_records:
+            yield "ends-otherwise"
+        elif not difference.went_too_far and (has_new_rows or promises.hides_work):
+            yield "may-come"
+        if promises.guarantee(difference.output) != "exactly-once" and total.path != COUNT:
+            yield "guarantee"  # the steps of an episode may have either sign
+        if difference.output in effects.unread:
+            yield "unread"
+        if _may_be_due_to(unsettled, difference, [moved.get(total, Decimal()) for moved in by_length]):
+            yield unsettled.doubt
+
+    wrong = []
     for total in sorted({*first, *last}.union(*by_length)):
         step = steps.get(total, Decimal())
         actual = last.get(total, Decimal())
         lowest = highest = first.get(total, Decimal()) + episodes * step
-        for lengths, count in cut_short.items() if by_length else ():
-            possible = [by_length[length].get(total, Decimal()) for length in lengths]
+        for ends, count in cut_short.items() if by_length else ():
+            possible = [by_length[length].get(total, Decimal()) for length in ends]
             lowest += count * min(possible)
             highest += count * max(possible)
-        if lowest < highest and lowest <= actual <= highest:
-            found.append(
-                SharedDifference(
-                    total=total, step=step, expected=lowest, highest=highest, actual=actual, doubt="unanswered"
-                )
-            )
-            continue
         expected = highest if actual > highest else lowest
-        # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
-        is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
-        # A table that stands for a sequence, as with Hibernate on MySQL, has the next id.
-        is_cursor |= total.path != COUNT and first.get(total, 0) - 1 in standard.highest_ids and actual > expected
+        difference = SharedDifference(total=total, step=step, expected=expected, actual=actual)
         rounding = min(episodes * _error_of_step(first.get(total)), abs(step) * _SHARE_OF_A_STEP)
-        if _is_equal(expected, actual) or abs(expected - actual) < rounding:
+        if lowest < highest and lowest <= actual <= highest:
+            difference = replace(difference, highest=highest)
+        elif _is_equal(expected, actual) or abs(expected - actual) < rounding:
             continue
-        went_too_far = (actual - expected) * step > 0
-        guarantee = promises.guarantee(total.effect.output)
-        doubt: Doubt = ""
-        if is_cursor:
-            doubt = "differs"
-        elif cut_short and not by_length:
-            doubt = "unanswered"
-        elif not step or total not in last or 0 < actual - expected <= odd_records:
-            doubt = "ends-otherwise"
-        elif not went_too_far and (has_new_rows or promises.hides_work):
-            doubt = "may-come"
-        is_allowed = bool(step) and guarantee == ("at-least-once" if went_too_far else "at-most-once")
-        if guarantee != "exactly-once" and total.path != COUNT:  # the steps of an episode may have either sign
-            doubt = doubt or "guarantee"
-        found.append(
-            SharedDifference(
-                total=total, step=step, expected=expected, actual=actual, doubt=doubt, is_allowed=is_allowed
-            )
-        )
-    return found
+        elif step:
+            allows = "at-least-once" if difference.went_too_far else "at-most-once"
+            difference = replace(difference, is_allowed=promises.guarantee(difference.output) == allows)
+        wrong.append(replace(difference, doubts=frozenset(doubts_of(difference))))
+    return wrong
+
+
+def _may_be_due_to(unsettled: OpenEpisodes, difference: SharedDifference, by_length: Sequence[Decimal]) -> bool:
+    """Return whether the open episodes can have moved a total by so much. `by_length` has what their steps move it."""
+    if not unsettled.episodes:
+        return False
+    if not by_length or (unsettled.may_exceed and difference.went_too_far):
+        return True
+    of_steps = [after - before for before, after in pairwise(by_length)]
+    raised = sum(move for move in of_steps if move > 0)
+    lowered = sum(move for move in of_steps if move < 0)
+    return unsettled.episodes * lowered <= difference.expected - difference.actual <= unsettled.episodes * raised
+
+
+def _is_cursor(difference: SharedDifference, first: Decimal | None, standard: Standard, effects: Effects) -> bool:
+    """Return whether a total follows the ids of a table, which skip the numbers of a rollback."""
+    if difference.total.path == COUNT or first is None:
+        return False
+    has_last_id = first in standard.highest_ids and difference.actual in effects.highest_ids
+    has_next_id = first - 1 in standard.highest_ids and difference.actual > difference.expected  # as with Hibernate
+    return has_last_id or has_next_id
 
 
 def _moves_by_length(standard: Standard, promises: Promises, tables: Collection[str]) -> list[dict[Total, Decimal]]:

@@ -1,15 +1,24 @@
-"""The standard: the effects that the samples had on this program, in this run and without a fault."""
+"""The standard: the effects that the samples had on this program, in this run and without a fault.
+
+Each beginning of the episode is measured twice: in a burst, and with one step at a time. If these differ, two further
+episodes are sent with one step at a time, and they are the standard. An effect in which even they differ is `unsteady`:
+the program has a race or draws by chance, so nothing is asserted about it.
+"""
 
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from http import HTTPStatus
 
-from onceproof.harness.episodes.copies import EMPTY, STANDARD
-from onceproof.harness.episodes.effect import LINKS, Effect, field_of
-from onceproof.harness.episodes.reading import EffectReader
+from onceproof.harness.episodes.copies import EMPTY, STANDARD, first_of_load
+from onceproof.harness.episodes.effect import LINKS, Effect, field_of, restored_ids
+from onceproof.harness.episodes.histories import End, History
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.record.written import Written
+
+Look = Sequence[Written]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -20,14 +29,15 @@ class Standard:
     `shared_before` and `shared_after` have the shared effects around one whole episode, each with its count, and
     `highest_ids` is as in `Effects` after it. `shared_outputs` are those whose shared effects any episode has
     changed. `is_late` is whether it was measured only after the faults.
-    The shorter beginnings are sent in bursts, so they say nothing about single steps if it `depends_on_batches`.
+    Beginnings that were sent only in bursts say nothing about single steps if it `depends_on_batches`.
 
     If it has calls, an episode may end at any of them, so `shared_between` has the shared effects after each step but
     the last. `statuses` has the status of the response to each step, or 0, and `reading_steps` are those that only
     read. `responses` are the outputs with the responses to writes, and `reads` those with the responses to reads.
     `emptied` are the tables whose rows the program has deleted again. `follows` has, for each call that writes, the
     earlier ones with which it has an id in common. `stored_ids` are the fields of responses whose ids are kept.
-    `rolled_back` are the steps that end in ROLLBACK.
+    `rolled_back` are the steps that end in ROLLBACK. `ends` are those of other histories, if some were asked for.
+    `unsteady` is None if the standard was measured only once.
     """
 
     beginnings: list[list[Effect]]
@@ -46,6 +56,8 @@ class Standard:
     follows: list[list[int]] = field(default_factory=list)
     stored_ids: list[tuple[str, str]] = field(default_factory=list)
     rolled_back: list[int] = field(default_factory=list)
+    unsteady: list[Effect] | None = None
+    ends: list[End] = field(default_factory=list)
 
     @property
     def steps(self) -> int:
@@ -88,11 +100,84 @@ class Standard:
 
     def added_by(self, step: int) -> list[Effect]:
         """Return what a step writes; steps count from 0."""
-        return _without(self.beginnings[step + 1], self.beginnings[step])
+        return self._added[step]
 
     def removed_by(self, step: int) -> list[Effect]:
         """Return what a step replaces or deletes."""
         return _without(self.beginnings[step], self.beginnings[step + 1])
+
+    def changes_by(self, step: int, promises: Promises) -> list[Effect]:
+        """Return both, as far as they are compared, and without the step's response."""
+        changed = (*self.added_by(step), *self.removed_by(step))
+        return [effect for effect in changed if not (promises.waives(effect.output) or effect.output in self.responses)]
+
+    def stored(self, effects: Iterable[Effect]) -> list[Effect]:
+        """Return the rows and records among some effects."""
+        return [effect for effect in effects if effect.output not in (LINKS, *self.responses, *self.reads)]
+
+    def by_step(self, effects: Iterable[Effect], length: int) -> dict[tuple[int, ...], tuple[Effect, ...]]:
+        """Return effects by the step that writes them, if one does. Of steps that write alike, the latest do."""
+        unexplained = Counter(effects)
+        written: dict[tuple[int, ...], tuple[Effect, ...]] = {}
+        for step in reversed(range(length)):
+            if of_step := unexplained & Counter(self.added_by(step)):
+                unexplained -= of_step
+                written[step,] = tuple(of_step.elements())
+        if unexplained:
+            written[()] = tuple(unexplained.elements())
+        return dict(sorted(written.items()))
+
+    def steps_writing(self, effects: Iterable[Effect], length: int) -> tuple[int, ...]:
+        """Return the steps that write some effects."""
+        return tuple(step for steps in self.by_step(effects, length) for step in steps)
+
+    def steps_about(self, effects: Iterable[Effect]) -> set[int]:
+        """Return the steps that have ids in common with some effects, also through other steps, or that may have."""
+        ids_of_effects = [restored_ids(effect) for effect in effects]
+        if not all(ids_of_effects):
+            return set(range(self.steps))
+        ids = set[str]().union(*ids_of_effects)
+        steps: set[int] = set()
+        while True:
+            sharing = {step for step, own in enumerate(self._ids_of_steps) if own & ids or not own}
+            sharing.update(earlier for step in sharing.copy() if self.follows for earlier in self.follows[step])
+            if (sharing := self.with_followers(sharing)) == steps:
+                return steps or set(range(self.steps))
+            steps = sharing
+            ids.update(*(self._ids_of_steps[step] for step in steps))
+
+    def with_followers(self, steps: Collection[int]) -> set[int]:
+        """Return some steps, and the later calls that have an id in common with one of them."""
+        return {*steps, *(step for step, earlier in enumerate(self.follows) if not set(earlier).isdisjoint(steps))}
+
+    def answers_by_id(self, output: str) -> bool:
+        """Return whether an output has one response for each call, and not the rows of a list."""
+        is_answer = output in self.responses or output in self.reads
+        return is_answer and any(effect.key for effect in self.known if effect.output == output)
+
+    def usual_response(self, response: Effect, length: int) -> tuple[int, Effect]:
+        """Return the step of a response, and the response to it in an episode of this length; else that one itself."""
+        usual = next((effect for effect in self.beginnings[length] if effect[:2] == response[:2]), response)
+        return max(self.steps_writing([usual], length), default=0), usual
+
+    def unsteady_effects(self, promises: Promises) -> set[Effect]:
+        """Return the effects that are no standard. If it was measured once, a relay may have repeated one of them."""
+        if self.unsteady is not None:
+            return set() if promises.independent else set(self.unsteady)
+        twice = (effect for added in self._added for effect in added if added.count(effect) > 1)
+        return {effect for effect in twice if promises.guarantee(effect.output) == "at-least-once"}
+
+    def end_of(self, history: History) -> End | None:
+        """Return the end of a history, if that is measured."""
+        return next((end for end in self.ends if end.history == history), None)
+
+    @cached_property
+    def _added(self) -> list[list[Effect]]:
+        return [_without(self.beginnings[step + 1], self.beginnings[step]) for step in range(self.steps)]
+
+    @cached_property
+    def _ids_of_steps(self) -> list[set[str]]:
+        return [set[str]().union(*map(restored_ids, added)) for added in self._added]
 
 
 def _without(effects: Sequence[Effect], others: Sequence[Effect]) -> list[Effect]:
@@ -104,13 +189,40 @@ class Moments:
     """The outputs before the first input, after the `beginnings` of the episode, and after the `whole` one.
 
     If that has calls, `between` has the outputs after each step but the last, and `statuses` is as in `Standard`.
+    `again` has the outputs after each step of the two further episodes, if they were needed.
+
+    `histories` has the episode, the steps, the number of awaited steps and the statuses of each other history. They
+    were sent before the beginnings, and `withheld` has the outputs before the program got their last records.
     """
 
-    before: Sequence[Written]
-    beginnings: Sequence[Written]
-    whole: Sequence[Written]
-    between: Sequence[Sequence[Written]] = ()
+    before: Look
+    beginnings: Look
+    whole: Look
+    between: Sequence[Look] = ()
     statuses: Sequence[int] = ()
+    again: Sequence[Look] = ()
+    histories: Sequence[tuple[int, Sequence[int], int, Sequence[int]]] = ()
+    withheld: Look = ()
+
+
+def episodes_of_second_measurement(steps: int) -> range:
+    """Return the numbers of the two further episodes. They count as the first of the load."""
+    return range(first_of_load(steps), first_of_load(steps) + 2)
+
+
+def disagreement(one: Sequence[Effect], other: Sequence[Effect], promises: Promises) -> set[Effect]:
+    """Return the compared effects that two episodes have not equally often, or in another order under their key."""
+    compared = [
+        [effect for effect in effects if effect.output != LINKS and not promises.waives(effect.output)]
+        for effects in (one, other)
+    ]
+    unequal = {effect for effect, _ in Counter(compared[0]).items() ^ Counter(compared[1]).items()}
+    by_key = [
+        sorted((effect for effect in effects if effect.key and effect not in unequal), key=lambda effect: effect[:2])
+        for effects in compared
+    ]
+    swapped = {first for first, second in zip(*by_key, strict=True) if first != second}
+    return unequal | {effect for effect in swapped if effect.output not in promises.unordered}
 
 
 def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: int) -> Standard:
@@ -120,20 +232,26 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
     earlier = reader.read(moments.beginnings, episodes)
     later = reader.read(moments.whole, episodes)
     changed = (before.shared.items() ^ earlier.shared.items()) | (earlier.shared.items() ^ later.shared.items())
-    numbers = [*range(STANDARD + 1, STANDARD + steps), STANDARD]
-    whole, burst = (Counter(later.of_episodes.get(episode, ())) for episode in (STANDARD, STANDARD + steps))
-    unequal = (effect.output for effect, _ in whole.items() ^ burst.items() if effect.output != LINKS)
     reads = [output.name for output in moments.whole if output.answers == "reads"]
     untouched = [effect for effect in later.of_episodes.get(EMPTY, ()) if effect.output in reads]
     between = [reader.read(look, episodes).shared for look in moments.between]
     changed.update(*(earlier.shared.items() ^ shared.items() for shared in between))
+    beginnings = [later.of_episodes.get(episode, []) for episode in (*range(STANDARD + 1, STANDARD + steps), STANDARD)]
+    of_burst = disagreement(beginnings[-1], later.of_episodes.get(STANDARD + steps, []), reader.promises)
+    unsteady: set[Effect] = set()
+    if moments.again:
+        again = [reader.read(look, episodes).of_episodes for look in moments.again]
+        first, second = episodes_of_second_measurement(steps)
+        beginnings = [effects.get(first, []) for effects in again]
+        for effects in again:
+            unsteady |= disagreement(effects.get(first, []), effects.get(second, []), reader.promises)
     return Standard(
-        beginnings=[untouched, *(later.of_episodes.get(episode, []) for episode in numbers)],
+        beginnings=[untouched, *beginnings],
         shared_before=list(earlier.shared.items()),
         shared_after=list(later.shared.items()),
         shared_outputs=sorted({effect.output for effect, _ in changed if not reader.promises.waives(effect.output)}),
         highest_ids=sorted(later.highest_ids),
-        depends_on_batches=not all(map(reader.promises.waives, unequal)),
+        depends_on_batches=bool(of_burst) and not moments.again,
         shared_between=[list(shared.items()) for shared in between],
         statuses=list(moments.statuses),
         reading_steps=[index for index, step in enumerate(reader.renaming.steps) if step.call and step.call.only_reads],
@@ -143,4 +261,18 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
         emptied=[output.name for output in moments.whole if output.has_had_rows and not output.items],
         follows=reader.renaming.follows(),
         stored_ids=sorted(reader.stored_ids),
+        unsteady=sorted(unsteady),
+        ends=_ends(moments, later, reader.read(moments.withheld, episodes)),
     )
+
+
+def _ends(moments: Moments, at_rest: Effects, withheld: Effects) -> list[End]:
+    return [
+        End(
+            history=History(tuple(steps), awaited),
+            effects=at_rest.of_episodes.get(episode, []),
+            statuses=list(statuses),
+            withheld=withheld.of_episodes.get(episode, []) if awaited < len(steps) else [],
+        )
+        for episode, steps, awaited, statuses in moments.histories
+    ]

@@ -305,9 +305,10 @@ class Run:
         """Give the cluster to a run without faults, if episodes differ in a way that needs one."""
         has_bait = any(load.aborted for load in self.plan.scenario.loads.values())
         is_disturbed = has_bait or self.history.events().first(FaultBegins)
-        if self.episodes and self.episodes.needs_control and is_disturbed and self.workers.processes.replay is None:
+        wanted = self.episodes.wanted_control if self.episodes else None
+        if wanted and is_disturbed and self.workers.processes.replay is None:
             self.progress.say("some episodes differ, so a control run sends as many again without faults")
-            control.add(self.context, self.folder, self.episodes, self._hand_over("control"))
+            control.add(self.context, self.folder, wanted, self._hand_over("control"))
 
     def _hand_over(self, phase: str) -> Callable[..., "Run"]:
         """Leave the cluster, and return what makes a further run on it."""
@@ -401,6 +402,7 @@ class Run:
         if self.episodes and self.steering:
             lookout = Lookout(self.context, self.episodes, self.steering, self.progress.say)
             self._nemesis.why_left_out = lookout.why_left_out
+            self.episodes.stops_at_first_difference = self.steering.needs_one_finding
         self._nemesis.start()
         self._nemesis.wait(self.plan.lasts_s + _WORK_MARGIN_S)
         if lookout:

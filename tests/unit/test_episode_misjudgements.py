@@ -9,9 +9,8 @@ from collections import Counter
 
 import pytest
 
-from onceproof.harness.episodes.outcome import is_repeat
 from onceproof.suite.drafting.start import Start
-from tests.simulated import Service, per_record, redelivers
+from tests.simulated import Service, drops, per_record, redelivers
 
 PLAIN_PRODUCER = {"in_transactions": set(), "commits": {"member"}}
 SCHEMA = """
@@ -24,15 +23,6 @@ CREATE TABLE profiles (name text PRIMARY KEY, cents int, version int);
 CREATE TABLE users (id text PRIMARY KEY, login text UNIQUE);
 CREATE TABLE log (id integer PRIMARY KEY, message text);
 """
-
-
-def status(service, fault):
-    """Return the verdict by the rules of checks/episodes.py, with a control run."""
-    found = service.run(fault).differences
-    decided = [difference for difference in found if not difference.doubt]
-    if any(map(is_repeat, decided)) or (decided and not service.run().differences):
-        return "invalid"
-    return "unknown" if found or service.questions else "valid"
 
 
 def insert(world, order, detail=None):
@@ -64,7 +54,7 @@ def test_a_count_that_redeliveries_raise_does_not_pass_for_a_cursor(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, redelivers) == "unknown"
+    assert service.status(redelivers) == "unknown"
 
 
 def test_lines_that_a_stale_id_attaches_to_the_order_of_another_episode_are_found(tmp_path):
@@ -75,7 +65,7 @@ def test_lines_that_a_stale_id_attaches_to_the_order_of_another_episode_are_foun
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, redelivers) == "invalid"
+    assert service.status(redelivers) == "invalid"
 
 
 def test_reordered_events_are_found_when_their_key_is_a_generated_id(tmp_path):
@@ -87,7 +77,7 @@ def test_reordered_events_are_found_when_their_key_is_a_generated_id(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, troubles) == "invalid"
+    assert service.status(troubles) == "invalid"
 
 
 def test_a_second_payment_with_an_id_of_its_own_is_no_allowed_repeat(tmp_path):
@@ -97,13 +87,13 @@ def test_a_second_payment_with_an_id_of_its_own_is_no_allowed_repeat(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft(traffic=PLAIN_PRODUCER, yes=["out.repeats"])
-    assert status(service, redelivers) != "valid"
+    assert service.status(redelivers) != "valid"
 
 
 def test_a_count_of_one_that_a_redelivery_doubles_is_undecided_like_a_count_of_attempts(tmp_path):
     service = Service(tmp_path, SCHEMA, per_record(lambda world, order: add(world, order["id"], 1)))
     service.draft()
-    assert status(service, redelivers) == "unknown"
+    assert service.status(redelivers) == "unknown"
 
 
 # Correct programs
@@ -133,10 +123,10 @@ def test_a_row_that_waits_for_a_retry_is_no_loss_although_an_earlier_step_has_th
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft(of_one_key("state", ["PACKED", "SHIPPED"]))
-    assert status(service, troubles) == "unknown"
+    assert service.status(troubles) == "unknown"
 
 
-def test_the_version_of_an_idempotent_upsert_is_no_finding(tmp_path):
+def test_the_version_of_an_upsert_is_pointed_out_and_can_be_waived_without_its_data(tmp_path):
     def handle(world, order):
         update = "cents = excluded.cents, version = version + 1"
         query = f"INSERT INTO profiles VALUES (?, ?, 1) ON CONFLICT DO UPDATE SET {update}"
@@ -144,7 +134,11 @@ def test_the_version_of_an_idempotent_upsert_is_no_finding(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, redelivers) != "invalid"
+    assert any("profiles.version rises by 1 with each write" in line for line in service.drafted.judgement)
+    service.draft(
+        start=Start(command=("sh", "{bootstrap}", "{database_file}"), folder=tmp_path, waivers=("*.version",))
+    )
+    assert (service.status(redelivers), service.status(drops)) == ("valid", "invalid")
 
 
 def test_an_allowed_repeat_may_have_the_trace_id_of_its_own_attempt(tmp_path):
@@ -155,7 +149,7 @@ def test_an_allowed_repeat_may_have_the_trace_id_of_its_own_attempt(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft(traffic=PLAIN_PRODUCER, yes=["out.repeats"])
-    assert status(service, redelivers) != "invalid"
+    assert service.status(redelivers) != "invalid"
 
 
 def test_a_logged_skip_of_a_duplicate_is_no_finding(tmp_path):
@@ -165,7 +159,7 @@ def test_a_logged_skip_of_a_duplicate_is_no_finding(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, redelivers) != "invalid"
+    assert service.status(redelivers) != "invalid"
 
 
 def test_a_repeated_withdrawal_is_not_called_a_dropped_deposit(tmp_path):

@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from tests.simulated import ORDERS, Service, drops, per_record, redelivers
+from tests.simulated import ORDERS, Service, World, drops, per_record, redelivers
 
 SCHEMA = """
 CREATE TABLE seen (id text PRIMARY KEY);
@@ -158,7 +158,8 @@ def test_an_amount_that_a_batch_overwrites_is_asked_about_and_not_masked(tmp_pat
     assert (len(found["effects"]["questions"]), "waive" in found["effects"]) == (1, False)
     assert service.draft(no=["sums.amount"])["episodes"] == {"independent": True}
     assert ("sums", "wrong-aggregate") in service.verdict()
-    assert {damage.happened for _, damage in service.run().damages} == {""}  # so no cause blames a redelivery
+    assert {copy.mode for copy, _ in service.run().damages} == {"burst"}
+    assert not any(damage.is_repeat for _, damage in service.run().damages)  # so no cause blames a redelivery
 
 
 def swaps_neighbours(world, batch):
@@ -251,7 +252,8 @@ def test_a_finite_stock_differs_in_the_control_run_too(tmp_path):
     service = Service(tmp_path, SCHEMA, per_record(lambda w, order: add(w, "sold", 1) < 500 and note(w, order, "sold")))
     service.draft()
     assert service.questions == {}
-    assert service.run().needs_control
+    assert service.run().differences
+    assert service.status(World.deliver) == "unknown"
 
 
 def test_a_program_that_refuses_a_renamed_value_is_tried_again_without_it(tmp_path):

@@ -27,10 +27,10 @@ def service(tmp_path, monkeypatch):
     [
         ("drops", 201, list, {("placed", "lost"), (HISTORY, "lost")}),
         ("drops", 201, lambda entries: {"entries": entries}, {("placed", "lost"), (HISTORY, "lost")}),
-        ("drops", 202, list, {("placed", "overtaken"), (HISTORY, "overtaken")}),
+        ("drops", 202, list, {("placed", "lost"), (HISTORY, "lost")}),
         ("declines", 201, list, {("placed", "may-come"), (HISTORY, "ends-otherwise")}),
     ],
-    ids=["never began", "in an object", "may be overtaken", "declined"],
+    ids=["never began", "in an object", "after a 202", "declined"],
 )
 def test_only_a_saga_that_never_began_has_no_other_ending(service, fault, first_status, wrap, findings):
     def handle(world, request):

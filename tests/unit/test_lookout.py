@@ -1,6 +1,5 @@
 """Which differences make a run hold its next plan back."""
 
-from dataclasses import replace
 from types import SimpleNamespace
 
 from onceproof.harness.episodes.copies import Copy
@@ -8,7 +7,7 @@ from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.record.history import Events
 from onceproof.run.episodes import lookout
-from onceproof.run.episodes.lookout import Lookout, Steering, overtaken
+from onceproof.run.episodes.lookout import Lookout, Steering, left_behind
 
 LOST = Difference(output="placed", cls="lost", happened="dropped")
 STEPS = 2
@@ -21,7 +20,7 @@ def episode(number, **fields):
 def is_suspect(difference, *later, calm_until=0):
     damaged = episode(200)
     found = Outcome(damages=[(damaged, difference)], shared=(), allowed={})
-    return bool(overtaken([episode(199), damaged, *later], found, STEPS, calm_until=calm_until))
+    return bool(left_behind([episode(199), damaged, *later], found, STEPS, calm_until=calm_until))
 
 
 def test_a_missing_effect_may_be_on_its_way_until_a_later_episode_is_complete():
@@ -38,10 +37,10 @@ def test_a_duplicate_needs_no_later_episode():
 
 
 def test_an_open_difference_counts_only_before_the_first_fault():
-    in_question = replace(LOST, doubt="question")
+    in_question = LOST.in_doubt("question")
     assert not is_suspect(in_question, episode(201))
     assert is_suspect(in_question, episode(201), calm_until=300)
-    assert not is_suspect(replace(LOST, doubt="may-come"), episode(201), calm_until=300)
+    assert not is_suspect(LOST.in_doubt("may-come"), episode(201), calm_until=300)
 
 
 def test_a_slow_look_delays_the_next_one_only_until_the_time_has_doubled(monkeypatch):

@@ -16,25 +16,36 @@ ADD = "INSERT INTO revenue VALUES ('all', ?) ON CONFLICT (name) DO UPDATE SET ce
 CHARGE = "INSERT INTO bills VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET cents = cents + excluded.cents"
 
 
-def handle(world, request):
-    if request.path == "/products":
-        return 201, None
-    if request.path == "/signups":
-        sign_up(world, request.body)
-    elif not world.is_hit("leaves-nothing"):
-        place(world, request.body)
-    return 202, None
+def shop(*, announces=False, without_product="nothing", has_total=False):
+    """Return a program whose billing does `nothing`, `rejects` or `bills` if it does not know the product yet."""
 
+    def handle(world, request):
+        if request.path == "/products":
+            if announces:
+                world.produce("products", request.body["productId"], request.body)
+            if not world.is_hit("late-product"):
+                world.memory[request.body["productId"]] = True
+            return 201, None
+        if request.path == "/signups":
+            sign_up(world, request.body)
+        elif not world.is_hit("leaves-nothing"):
+            world.produce("placed", request.body["id"], request.body)
+            bill(world, request.body)
+        return 202, None
 
-def handle_with_total(world, request):
-    if request.path == "/products":
-        return 201, None
-    world.produce("placed", request.body["id"], request.body)
-    if not world.is_hit("stops-halfway"):
-        world.sql(CHARGE, request.body["id"], request.body["cents"])
-        if not world.is_hit("not-added"):
-            world.sql(ADD, request.body["cents"])
-    return 202, None
+    def bill(world, order):
+        if order["productId"] not in world.memory and without_product != "bills":
+            if without_product == "rejects":
+                world.produce("rejected", order["id"], order)
+            return
+        if world.is_hit("drops-order"):
+            return
+        for _ in range(2 if world.is_hit("charges-twice") else 1):
+            world.sql(CHARGE, order["id"], order["cents"])
+        if has_total and not world.is_hit("not-added"):
+            world.sql(ADD, order["cents"])
+
+    return handle
 
 
 def sign_up(world, user):
@@ -43,19 +54,10 @@ def sign_up(world, user):
         world.produce("welcomed", user["userId"], user)
 
 
-def place(world, order):
-    world.produce("placed", order["id"], order)
-    if world.is_hit("stops-halfway"):
-        return
-    world.sql(CHARGE, order["id"], order["cents"])
-    if world.is_hit("charges-twice"):
-        world.sql(CHARGE, order["id"], order["cents"])
-
-
 @pytest.fixture
 def system(tmp_path, monkeypatch):
-    def draft(*requests, downstream=("bills", "welcomed"), handle=handle):
-        api = Api(tmp_path, f"{BILLS}; {REVENUE}", handle)
+    def draft(*requests, downstream=("bills", "welcomed"), **kind):
+        api = Api(tmp_path, f"{BILLS}; {REVENUE}", shop(**kind))
         api.draft("\n###\n".join(requests), yes=("*.repeats", "without-effect"))
         change_promises(monkeypatch, may_compensate=True, downstream=downstream)
         return api
@@ -64,30 +66,39 @@ def system(tmp_path, monkeypatch):
 
 
 def test_an_order_may_stop_at_a_program_that_does_not_know_its_product_yet(system):
-    assert system(PRODUCT, ORDER).findings("stops-halfway") == {("bills", "overtaken")}
+    outcome = system(PRODUCT, ORDER).run("late-product")
+    assert {(difference.output, difference.doubt) for difference in outcome.differences} == {("bills", "overtaken")}
+    assert outcome.may_change
 
 
-def test_a_run_waits_for_such_an_order_as_for_any_work_that_is_held(system):
-    assert system(PRODUCT, ORDER).run("stops-halfway").may_change
+def test_an_order_is_lost_if_its_program_bills_it_before_its_product_too(system):
+    assert system(PRODUCT, ORDER, without_product="bills").findings("drops-order") == {("bills", "lost")}
+
+
+def test_an_order_is_lost_if_its_program_would_have_said_that_it_lacks_the_product(system):
+    api = system(PRODUCT, ORDER, without_product="rejects")
+    assert api.findings("drops-order") == {("bills", "lost")}
+    assert api.verdict("late-product") == "unknown"
 
 
 def test_a_total_may_lack_such_an_order_but_no_other(system):
-    api = system(PRODUCT, ORDER, handle=handle_with_total)
-    assert api.findings("stops-halfway") == {("bills", "overtaken"), ("revenue", "may-come")}
+    api = system(PRODUCT, ORDER, has_total=True)
+    assert api.findings("late-product") == {("bills", "overtaken"), ("revenue", "may-come")}
     assert api.findings("not-added") == {("revenue", "wrong-aggregate")}
 
 
 def test_an_order_that_can_overtake_nothing_must_not_stop(system):
-    assert system(ORDER).findings("stops-halfway") == {("bills", "lost")}
+    assert system(ORDER, without_product="bills").findings("drops-order") == {("bills", "lost")}
 
 
-def test_an_order_may_leave_nothing_behind_a_gateway_that_writes_nothing(system):
+def test_an_order_that_leaves_nothing_behind_a_gateway_is_lost_if_no_other_order_of_requests_does_that(system):
     api = system(PRODUCT, ORDER, downstream=("placed", "bills"))
-    assert api.findings("leaves-nothing") == {("placed", "overtaken"), ("bills", "overtaken")}
+    assert ("placed", "lost") in api.findings("leaves-nothing")
 
 
-def test_what_a_late_product_cannot_explain_is_found(system):
-    api = system(PRODUCT, ORDER, SIGNUP)
+@pytest.mark.parametrize("announces", [False, True])
+def test_what_a_late_product_cannot_explain_is_found(system, announces):
+    api = system(PRODUCT, ORDER, SIGNUP, announces=announces)
     assert api.findings("leaves-nothing") == {("placed", "lost"), ("bills", "lost")}
     assert api.findings("charges-twice") == {("bills", "wrong-aggregate")}
     assert api.findings("no-welcome") == {("welcomed", "lost")}

@@ -64,7 +64,8 @@ def test_an_error_for_an_acknowledged_cart_that_no_table_has_is_left_open(tmp_pa
         return 200, None
 
     api = drafted(tmp_path, handle, ORDER.replace("/orders", "/carts"), "POST /carts/A-1001/checkout\n")
-    assert api.findings("restart") == {("api POST /carts", "unanswered")}
+    assert api.findings("restart") == {("api POST /carts/:id/checkout", "unanswered")}
+    assert f"found: sample=#2, status={status}" in words.example(api.run("restart").differences[0])
 
 
 def test_a_500_after_a_request_whose_row_is_there_is_no_doubt(tmp_path):
@@ -163,7 +164,7 @@ def test_an_error_inside_the_200_of_a_retry_is_no_loss_but_a_false_success_is(tm
         return 200, success
 
     api = drafted(tmp_path, handle, ORDER, idempotent=True)
-    assert api.findings("admits-failure") == {("orders", "differs")}
+    assert api.findings("admits-failure") == {("orders", "other-response")}
     assert api.findings("claims-success") == {("orders", "lost")}
 
 
@@ -342,24 +343,21 @@ def test_one_allowed_ending_does_not_hide_a_wrong_total(tmp_path):
 
 
 def test_a_cancellation_may_overtake_a_consumer_but_not_lose_its_own_event(tmp_path):
-    def consume(world):
-        for order in world.memory.pop("queue", []):
-            if world.sql("UPDATE orders SET status = 'CONFIRMED' WHERE id = ? AND status = 'PENDING'", order).rowcount:
-                world.produce("events", order, {"id": order, "type": "confirmed"})
+    def consume(world, order):
+        if world.sql("UPDATE orders SET status = 'CONFIRMED' WHERE id = ? AND status = 'PENDING'", order).rowcount:
+            world.produce("events", order, {"id": order, "type": "confirmed"})
 
     def handle(world, request):
         if request.path == "/orders":
             order = request.body["id"]
             insert(world, request.body, "PENDING")
             world.produce("events", order, {"id": order, "type": "created"})
-            world.memory.setdefault("queue", []).append(order)
+            world.later(lambda: consume(world, order))
         else:
             order = id_in_path(request)
             world.sql("UPDATE orders SET status = 'CANCELLED' WHERE id = ?", order)
             if not world.is_hit("forgets"):
                 world.produce("events", order, {"id": order, "type": "cancelled"})
-        if world.trouble != "consumer-down":
-            consume(world)
         return 202, None
 
     api = drafted(tmp_path, handle, ORDER, "POST /orders/A-1001/cancel\n")
@@ -435,7 +433,7 @@ def test_a_repeat_in_the_standard_makes_no_other_episode_a_loss(tmp_path):
     repeats_at = 0
     api = drafted(tmp_path, handle, ORDER)
     repeats_at = 2  # the request of the whole standard episode
-    assert api.findings() == {("placed", "guarantee")}
+    assert api.findings() == set()
     assert ("placed", "lost") in api.findings("drops")
 
 
@@ -464,7 +462,7 @@ def test_a_read_that_a_crash_cuts_off_leaves_the_run_no_input_short(tmp_path):
 
 def test_a_repeat_with_a_new_id_is_described_as_such():
     link = Effect(LINKS, "", json.dumps({"paid.value.id": "paid"}))
-    difference = Difference(output="paid", cls="corrupted", extra=(link,), doubt="differs")
+    difference = Difference(output="paid", cls="corrupted", extra=(link,))
     assert "found: a further id in paid.value.id, as when a repeated record gets a new one" in words.example(difference)
 
 

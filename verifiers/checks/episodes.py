@@ -1,194 +1,58 @@
 """Check that each episode has the effects of the standard, in every table, column and topic that is not waived.
 
     lost, duplicate, wrong-aggregate, corrupted, reordered    as `harness/episodes/differences.py` has them
-    phantom                                                   as `harness/episodes/calls.py` has it
+    phantom                                                   as `harness/episodes/match.py` has it
     aborted-read                                              an input of an aborted transaction has effects
 
     standard      balances: account=1, cents=-311
     episode 412   balances: account=1, cents=-411             wrong-aggregate, as if its first step were repeated
 
-A difference that is open is a reason (`unknown`), and so is one on an output about which the description has an open
-question. Any other is a finding if one of these holds:
-
-- It is exactly what repeated steps give, and the standard episode has not changed since it was measured.
-- A control run without faults has the same standard and no difference.
-- There is no control run, but the calm episodes at the end of the run vouch for it (`harness/episodes/calm.py`).
-- The description says that episodes are `independent`.
-
-Otherwise the episodes may just have influenced each other, which is a reason too. So is a standard that proves nothing:
-one without any effect, without one on a described output, or with a sample that causes nothing and is not listed so.
+A difference is a finding if it has no doubt (`harness/episodes/doubts.py`), is final (`finality.py`), and a fault is to
+blame for it (`blame.py`). Any other is a reason (`unknown`). So is a standard that proves nothing: one without any
+effect, without one on a described output, or with a sample that causes nothing and is not listed so.
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 
-from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import blind_spots, calm, evidence, outcome, shared, words
-from onceproof.harness.episodes.differences import Difference, Doubt
-from onceproof.harness.episodes.masking import without_drawn_ids
-from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.episodes import blind_spots, evidence, shared, words
+from onceproof.harness.episodes.blame import Blame, varying_outputs
 from onceproof.harness.record.events import FaultBegins
-from onceproof.verifiers.evidence import episode_findings, episodes
+from onceproof.verifiers.evidence import episode_findings, episode_reasons, episodes
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Limit, Need, Reason, Tables, counted
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
 
 CLAIM = "each copy of the samples has the effects that the samples have without faults"
-_NO_CONTROL = "no-control-run"
-_LATER = 'if the program finishes such work later, set by = "quiet: 300s" in [done]'
-_OF_DOUBTS: Mapping[Doubt, Reason] = {
-    "may-come": Reason(
-        kind="stalled",
-        code="effects-may-come",
-        says=f"the program may still hold the work for them; {_LATER}; if it never does, state in "
-        "[episodes.invariants] what must hold at the end, such as that no order is still pending",
-    ),
-    "ends-otherwise": Reason(
-        kind="indeterminate",
-        code="other-ending",
-        says=f"the samples never end so, but a correct program may after a fault; {_LATER}; if the difference is "
-        "intended, add {waivers} to [effects.waive]; if it is another ending that you allow, list its value in "
-        "[episodes.endings], and state what must still hold in [episodes.invariants]",
-    ),
-    "unread": Reason(kind="indeterminate", code="read-failed", says="the program has not answered a read at rest"),
-    "unanswered": Reason(
-        kind="indeterminate",
-        code="unanswered-requests",
-        says="some requests failed or were sent again, and no effect of their own shows what has become of them; use "
-        "samples with ids that the program stores, or add a GET that shows its state",
-    ),
-    "overtaken": Reason(
-        kind="indeterminate",
-        code="steps-without-order",
-        says="a later request for the same id may have come before the program had finished the earlier one",
-    ),
-    "retry-refused": Reason(
-        kind="indeterminate",
-        code="retry-refused",
-        says="the request has had no effect, and yet its retry was rejected, as if its idempotency key were used up",
-    ),
-    "part-of-batch": Reason(
-        kind="indeterminate",
-        code="unanswered-requests",
-        says="a request without an answer has written only some of its records, which is right if its caller sends "
-        "the batch again; use samples with one record in each request, or promise exactly-once for that topic",
-    ),
-    "other-response": Reason(
-        kind="indeterminate",
-        code="other-ending",
-        says="the response to a request differs, so it may not be acknowledged; if a field of the response reports a "
-        'failure, list its value in [episodes.endings], as in "api POST /orders.body.error" = ["*"]; waive a field of '
-        "the response only if it reports none",
-    ),
-    "differs": Reason(
-        kind="indeterminate",
-        code="other-ending",
-        says="a correct program may do that after a fault; if it is intended, add {waivers} to [effects.waive]",
-    ),
-    "deleted": Reason(
-        kind="indeterminate",
-        code="other-ending",
-        says="rows from before any fault are gone, as after the kill of a server without persistence; that is a loss "
-        "unless it is a clean-up; only in that case, add {waivers} to [effects.waive]",
-    ),
-    "guarantee": Reason(
-        kind="indeterminate",
-        code="unexplained-amounts",
-        says="nothing shows whether they come only from what the output's guarantee allows",
-    ),
-    "not-processed": Reason(
-        kind="stalled", code="unprocessed-inputs", says="the program has not committed all steps of these episodes"
-    ),
-    "question": Reason(kind="indeterminate", code="open-question", says="a question about this output is still open"),
-    "no-order": Reason(
-        kind="indeterminate",
-        code="steps-without-order",
-        says="no committed offset shows that the program got their steps in order",
-    ),
-}
 
 
 def _judge(tables: Tables) -> Judged:
     run = episodes.of_run(tables)
-    found = run.outcome
-    decided = [difference for difference in found.differences if not difference.doubt]
-    objection = _objection(tables, run) if decided else None
-
-    def is_proved(difference: Difference | SharedDifference) -> bool:
-        if difference.doubt:
-            return False
-        if objection is None or (outcome.is_repeat(difference) and run.has_steady_standard):
-            return True
-        return objection.code == _NO_CONTROL and calm.can_vouch_for(difference) and run.ends_calmly
-
+    outcome = run.outcome
+    undisturbed = episodes.of_control(tables) or (None if tables.events.first(FaultBegins) else run)
+    blame = _blame(run, undisturbed)
     proved = replace(
-        found,
-        damages=[(copy, difference) for copy, difference in found.damages if is_proved(difference)],
-        shared=list(filter(is_proved, found.shared)),
+        outcome,
+        damages=[(copy, difference) for copy, difference in outcome.damages if blame.is_proved(difference)],
+        shared=list(filter(blame.is_proved, outcome.shared)),
     )
-    undecided = grouped(
-        ((difference.doubt, difference.output), difference)
-        for difference in found.differences
-        if not is_proved(difference)
-    )
-    reasons = [*_of_standard(tables, run), *_of_rejections(run)]
-    for (doubt, _), differences in undecided.items():
-        why = _OF_DOUBTS[doubt] if doubt else objection
-        assert why is not None
-        reasons.append(_about(differences, why))
+    of_differences = episode_reasons.of_outcome(outcome, blame, (undisturbed or run).outcome)
     endings = Counter(f"{copy.ending} requests" for copy in run.copies if copy.ending)
     return Judged(
         compared={"episodes": len(run.copies), "effects": run.effect_count, **endings},
         findings=episode_findings.of_outcome(tables, run, proved) + _of_bait(tables, run),
-        reasons=reasons,
+        reasons=[*_of_standard(tables, run), *_of_rejections(run), *of_differences],
         limits=list(_limits(tables, run)),
         heeds_guarantees=True,
     )
 
 
-def _objection(tables: Tables, run: StoredEpisodes) -> Reason | None:
-    """Return why differences may not be due to a fault; None if they must be."""
-    if run.promises.independent:
-        return None
-    control = episodes.of_control(tables)
-    if control is None and tables.events.first(FaultBegins):
-        says = "no control run without faults has come to rest, so nothing shows that a fault is the cause"
-        return Reason(kind="indeterminate", code=_NO_CONTROL, says=says)
-    undisturbed = control or run
-    if not undisturbed.outcome.differences and _compared_standard(undisturbed) == _compared_standard(run):
-        return None
-    modes = {copy.mode for copy, _ in undisturbed.outcome.damages}
-    batching = ", but only if their steps come in one batch" if modes == {"burst"} else ""
-    says = (
-        f"episodes differ without any fault{batching}; if they must not, set independent = true in [episodes]; if "
-        "that is intended, add {waivers} to [effects.waive], or write a query"
-    )
-    return Reason(kind="indeterminate", code="episodes-differ-without-faults", says=says)
-
-
-def _compared_standard(run: StoredEpisodes) -> tuple[Counter[tuple[int, str, str]], list[float]]:
-    """Return what is the same in each run. A migration may give its rows other ids each time."""
-    own = Counter(
-        (length, effect.output, without_drawn_ids(effect.content))
-        for length, effects in enumerate(run.standard.beginnings)
-        for effect in effects
-        if not run.promises.waives(effect.output)
-    )
-    steps = shared.steps_of(run.standard, run.promises, run.summary.tables)
-    return own, sorted(round(float(step), 6) for step in steps.values())
-
-
-def _about(differences: list[Difference | SharedDifference], why: Reason) -> Reason:
-    first = differences[0]
-    those = counted(
-        len(differences), f"{'episode|episodes' if isinstance(first, Difference) else 'total|totals'} differs|differ"
-    )
-    waivers = words.listed(f'"{waiver}"' for waiver in words.waivers_for(first))
-    says = why.says.format(waivers=waivers)
-    if isinstance(first, Difference) and first.cls == "reordered":
-        those += " in the order of the records of one key"
-        says += f'; order = "none" in [outputs."{first.output}"] allows any order'
-    return replace(why, says=f"{those} from the standard ({words.example(first)}); {says}")
+def _blame(run: StoredEpisodes, undisturbed: StoredEpisodes | None) -> Blame:
+    """A run without faults is its own control run."""
+    if undisturbed is None:
+        return Blame(run.outcome, run.standard, run.promises, calm=run.calm if run.outcome.damages else None)
+    varying = varying_outputs(run.standard, undisturbed.standard, undisturbed.outcome, run.promises, run.summary.tables)
+    return Blame(run.outcome, run.standard, run.promises, varying=varying)
 
 
 def _of_standard(tables: Tables, run: StoredEpisodes) -> Iterator[Reason]:

@@ -9,10 +9,11 @@ from math import inf
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes import words
+from onceproof.harness.episodes import amounts, words
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Class, Difference
-from onceproof.harness.episodes.outcome import Damage, Outcome
+from onceproof.harness.episodes.finality import Damage
+from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.model.stores.store_traits import SQL
 from onceproof.harness.record.events import FaultBegins, FaultHealed
@@ -89,17 +90,19 @@ class _Teller:
             : self._tables.samples_max
         ]
         says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
+        if first.is_repeat and set(amounts.moves(first.missing, first.extra).values()) == {len(first.steps)}:
+            says += "; if such a field only counts writes, as a version does, add it to [effects.waive]"
         programs = {self._first_program(copy) for copy, _ in damages}
         if named := sorted(programs - {""}):
             says += f"; the first program whose effects differ is {' or '.join(named)}"
         return Finding(
             cls=first.cls,
-            count=len(damages),
+            count=len({copy.episode for copy, _ in damages}),
             says=says,
             samples=[self._sample(*damage, is_told=index < SAMPLES_MAX) for index, damage in enumerate(listed)],
             inputs=sum(span.inputs for span in ranges) or None,
             ranges=ranges,
-            reproduced=sum(bool(difference.steps) for _, difference in damages),
+            reproduced=len({copy.episode for copy, difference in damages if difference.steps}),
         )
 
     def _has_left_nothing(self, copy: Copy) -> bool:

@@ -6,13 +6,15 @@ come to the driver, where `harness/episodes` says what is wrong with them.
 """
 
 from collections.abc import Collection
+from dataclasses import replace
 from functools import cached_property
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.episodes import calm, evidence, outcome, promises
-from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, first_of_load
+from onceproof.harness.episodes import blame, evidence, finality, outcome, promises
+from onceproof.harness.episodes.blame import Calm
+from onceproof.harness.episodes.copies import BAIT_EPISODES, Copy, first_of_load
 from onceproof.harness.episodes.effect import SHARED, Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
@@ -111,7 +113,9 @@ class StoredEpisodes:
             return self._outcome((), 0)
         odd_records = sum(len(event.places) for event in self._tables.events.of(OddRecordsSent))
         found = self._outcome((), odd_records)
-        return self._outcome(self._unprocessed(), odd_records) if found.differences else found  # speed
+        if found.differences:  # speed
+            found = self._outcome(self._unprocessed(), odd_records)
+        return found.after_rest(finality.rested_s(self._tables.events))
 
     @property
     def of_bait(self) -> list[Effect]:
@@ -120,20 +124,15 @@ class StoredEpisodes:
         every = (effect for episode in BAIT_EPISODES for effect in of_episodes.get(episode, ()))
         return [effect for effect in every if effect.output and not self.promises.waives(effect.output)]
 
-    @property
-    def has_steady_standard(self) -> bool:
-        """Whether the standard episode has at the end what it had when it was measured."""
-        return all(copy.episode != STANDARD for copy, _ in self.outcome.damages)
-
     @cached_property
-    def ends_calmly(self) -> bool:
-        """Whether the episodes after the last fault show what a control run would (`harness/episodes/calm.py`)."""
-        since = calm.calm_since(self._tables.plan.scenario, self._tables.events)
+    def calm(self) -> Calm | None:
+        """How many episodes have begun before and after the last fault was over, if they can vouch for anything."""
+        since = blame.calm_since(self._tables.plan.scenario, self._tables.events)
         if since is None:
-            return False
+            return None
         of_load = self._copies.where(F.col("episode") >= first_of_load(self.standard.steps))
         [(every, later)] = rows(of_load.agg(F.count("*"), F.count_if(F.col("began") > since)))
-        return calm.is_clean(self.outcome, since, earlier=every - later, calm=later)
+        return Calm(since, earlier=every - later, later=later)
 
     def inputs(self, episodes: Collection[int]) -> dict[tuple[int, int], tuple[int, int, int | None]]:
         """Return the number, the partition index and the offset of each step of some episodes, by episode and step."""
@@ -142,8 +141,9 @@ class StoredEpisodes:
         return {(row[0], row[1]): (row[2], row[3], row[4]) for row in each_row(placed.select(*columns))}
 
     def _outcome(self, unprocessed: Collection[int], odd_records: int) -> Outcome:
+        control = None if self._is_control else of_control(self._tables)
         return outcome.of_run(
-            self.standard,
+            replace(self.standard, ends=control.standard.ends) if control else self.standard,
             self.promises,
             self.copies,
             self.effects,
@@ -185,6 +185,7 @@ def of_run(tables: Tables) -> StoredEpisodes:
     return StoredEpisodes(tables, evidence.OF_RUN)
 
 
+@cached
 def of_control(tables: Tables) -> StoredEpisodes | None:
     """Return those of its control run, if it has had one."""
     return StoredEpisodes(tables, evidence.OF_CONTROL) if (tables.folder / evidence.OF_CONTROL).is_dir() else None

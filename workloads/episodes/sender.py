@@ -6,15 +6,17 @@ would cut some episodes in two. A source with `fresh_timestamps` gets the presen
 
 import random
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import pairwise
 from math import inf
+from types import MappingProxyType
 from typing import Any, Protocol
 
 from onceproof.harness.episodes import words
 from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import VARIANTS
 from onceproof.harness.episodes.requests import MissingReference
 from onceproof.workloads.episodes.called_input import CalledInput, Session
@@ -25,7 +27,9 @@ from onceproof.workloads.load import Record
 from onceproof.workloads.processes.destinations import murmur2
 
 Place = tuple[str, int]  # the name of a source, and a partition of it
+Limits = Mapping[int, int]  # how many steps some episodes may have so far
 PAUSE_S = 0.3
+_NO_LIMITS: Limits = MappingProxyType({})
 _PARTITIONS_TRIED = 4
 _FAILURES_MAX = 5
 _UNPROVEN_WAIT_S = 1.0  # before a step on another partition, if the program commits no offsets
@@ -44,9 +48,11 @@ class Input(Protocol):
 
 @dataclass(kw_only=True)
 class _Open:
-    """An episode with steps to send. `offsets` has the offset of each step that the brokers have answered."""
+    """An episode with steps to send, in this `order`. `offsets` has those that the brokers have answered."""
 
     copy: Copy
+    order: Sequence[int]
+    statuses: list[int]
     variants: dict[int, int]
     places: list[Place]
     session: Session
@@ -58,6 +64,10 @@ class _Open:
         """Whether a step is still to be sent."""
         return len(self.copy.numbers) < self.copy.length
 
+    def has_steps_within(self, limits: Limits) -> bool:
+        """Return whether such a step may be sent."""
+        return self.has_steps_left and len(self.copy.numbers) < limits.get(self.copy.episode, inf)
+
     @property
     def changes_of_partition(self) -> int:
         """How many steps go to the source of the step before them, but to another partition."""
@@ -68,8 +78,7 @@ class Sender:
     """`committed` returns the first offset that the program has not processed, or None if it never tells.
 
     `finished` gets each episode whose last step is sent. `called` has the inputs whose steps are calls, and `responses`
-    those to the samples, if these are sent as they are. `statuses` has the last status of each step, and `failures`
-    says why the first episodes have ended early.
+    those to the samples, if these are sent as they are. `failures` says why the first episodes have ended early.
     """
 
     def __init__(
@@ -86,7 +95,6 @@ class Sender:
         self._called = called or {}
         self._responses = responses
         self.failures: list[str] = []
-        self.statuses: dict[int, int] = {}
         self._script = script
         self._steps = script.renaming.steps
         self._key_slots = [script.renaming.key_slots(step) for step in self._steps]
@@ -103,25 +111,34 @@ class Sender:
         """How many episodes have steps left."""
         return len(self._open)
 
-    def begin(self, copy: Copy) -> None:
-        """Add an episode, and choose its keys and partitions.
+    def begin(self, copy: Copy, order: Sequence[int] | None = None) -> list[int]:
+        """Add an episode, perhaps with its steps in another `order`. Return a list that gets their statuses, or 0.
 
         A key may have no token for some partition, and each change of partition costs a commit interval. So the next
         partitions are tried too.
         """
+        order = order or range(copy.length)
+        statuses: list[int] = []
         tried = []
         for shift in range(_PARTITIONS_TRIED):
             variants: dict[int, int] = {}
-            places = list(self._place_steps(copy, variants, shift))
+            places = list(self._place_steps(copy, order, variants, shift))
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
             if self._responses is not None:
                 session.responses = self._responses
                 session.is_of_samples = True
-            tried.append(_Open(copy=copy, variants=variants, places=places, session=session))
+            tried.append(
+                _Open(copy=copy, order=order, statuses=statuses, variants=variants, places=places, session=session)
+            )
             if copy.mode == "spread" or not tried[-1].changes_of_partition:
                 break
         self._open.append(min(tried, key=lambda episode: episode.changes_of_partition))
         self._note_reads(self._open[-1])
+        return statuses
+
+    def waiting(self, limits: Limits) -> int:
+        """Return how many episodes have a call under way, or a step to send within these limits."""
+        return sum(episode.is_calling or episode.has_steps_within(limits) for episode in self._open)
 
     @property
     def calls(self) -> int:
@@ -133,7 +150,7 @@ class Sender:
         """How many steps the episodes have that have not ended."""
         return sum(episode.copy.length for episode in self._open)
 
-    def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = inf, steps_max: float = inf) -> None:
+    def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = inf, limits: Limits = _NO_LIMITS) -> None:
         """Send the steps that are due. One that has waited `patience_s` for a commit is sent without it."""
         for called in self._called.values():
             called.caller.poll()
@@ -141,7 +158,7 @@ class Sender:
         for resending in self.resendings:
             resending.advance()
         for episode in self._open:
-            while len(episode.copy.numbers) < min(episode.copy.length, steps_max):
+            while episode.has_steps_within(limits):
                 if not self._is_due(episode, now, pause_s, patience_s):
                     break
                 self._send(episode, now)
@@ -161,11 +178,11 @@ class Sender:
             copy.length = len(copy.numbers)
             self._finished(copy)
 
-    def _place_steps(self, copy: Copy, variants: dict[int, int], shift: int) -> Iterator[Place]:
+    def _place_steps(self, copy: Copy, order: Sequence[int], variants: dict[int, int], shift: int) -> Iterator[Place]:
         """Yield the partition of each step, and note in `variants` the tokens that make its key hash there."""
         dice = random.Random(copy.episode)
         home = dice.getrandbits(30) + shift
-        for step, slots in zip(self._steps[: copy.length], self._key_slots, strict=False):
+        for step, slots in ((self._steps[index], self._key_slots[index]) for index in order):
             if step.call is not None:
                 yield step.source, 0
                 continue
@@ -189,7 +206,7 @@ class Sender:
         waited_s = now - copy.ended
         if episode.is_calling or (copy.mode != "burst" and waited_s <= pause_s):
             return False
-        if episode.places[step] == episode.places[step - 1] or self._steps[step - 1].call:
+        if episode.places[step] == episode.places[step - 1] or self._sample(episode, step - 1).call:
             return True
         if step - 1 not in episode.offsets:
             return False
@@ -210,7 +227,9 @@ class Sender:
         steps = range(max(elsewhere, default=-1) + 1, len(episode.places))
         target = self._inputs[name]
         for step in steps:
-            record = self._script.record(self._steps[step], episode.copy.episode, episode.variants, target.sent)
+            record = self._script.record(
+                self._sample(episode, step), episode.copy.episode, episode.variants, target.sent
+            )
             target.send(record, partition, self._timestamp_of(target, step), placed)
         return len(steps)
 
@@ -221,16 +240,20 @@ class Sender:
         target = self._inputs[name]
         number = target.source["first_number"] + target.sent
         if name not in self._called:
-            record = self._script.record(self._steps[step], copy.episode, episode.variants, target.sent)
+            record = self._script.record(self._sample(episode, step), copy.episode, episode.variants, target.sent)
             placed = partial(episode.offsets.__setitem__, step)
             target.send(record, partition, self._timestamp_of(target, step), placed)
         elif not self._call(episode, step):
             return
         copy.numbers.append(number)
+        episode.statuses.append(0)
         copy.partition = target.source["first_index"] + partition
         copy.began = copy.began or now
         copy.ended = now
         self.sent += 1
+
+    def _sample(self, episode: _Open, step: int) -> Step:
+        return self._steps[episode.order[step]]
 
     def _timestamp_of(self, target: Input, step: int) -> int:
         return time.time_ns() // 1_000_000 if target.source.get("fresh_timestamps") else self._timestamp_ms + step
@@ -239,11 +262,11 @@ class Sender:
         """Begin a call, or else end the episode before it."""
         copy = episode.copy
         turn = copy.episode + (step if copy.mode == "spread" else 0)
-        sample = self._steps[step]
+        sample = self._sample(episode, step)
         try:
             self._called[sample.source].call(sample, episode.session, turn, partial(self._on_result, episode, step))
         except MissingReference as error:
-            self._note_failure(step, f"it needs {error}, which that response does not have")
+            self._note_failure(sample, f"it needs {error}, which that response does not have")
             copy.length = step
             return False
         episode.is_calling = True
@@ -251,17 +274,18 @@ class Sender:
 
     def _on_result(self, episode: _Open, step: int, result: Result) -> None:
         copy = episode.copy
-        call = self._steps[step].call
+        sample = self._sample(episode, step)
+        call = sample.call
         assert call is not None
         episode.is_calling = False
         copy.ended = time.monotonic()
         copy.retried |= result.is_retried
-        self.statuses[step] = result.reply.status
+        episode.statuses[step] = result.reply.status
         self._note_reads(episode)
         if call.only_reads:
             return
         if result.ending:
-            self._note_failure(step, result.reply.says)
+            self._note_failure(sample, result.reply.says)
             copy.ending = result.ending
             copy.status = result.reply.status
         if result.ending or result.is_last:
@@ -271,6 +295,6 @@ class Sender:
         for called in self._called.values():
             called.note_reads(self._steps, episode.session)
 
-    def _note_failure(self, step: int, why: str) -> None:
+    def _note_failure(self, sample: Step, why: str) -> None:
         if len(self.failures) < _FAILURES_MAX:
-            self.failures.append(f"{words.of_step(self._steps[step])}: {why}")
+            self.failures.append(f"{words.of_step(sample)}: {why}")

@@ -43,8 +43,9 @@ class SteadyLoad:
         self._streams = streams
         self._shortens: bool = told["shortens"]
         self._parts = Parts(Path(source["ledger"]), "copies", COPIES.arrow, most=_PART_ROWS)
-        planned = copies.of_load(steps, source["seed"], shortens=self._shortens, spreads=told["spreads"])
-        self._planned = islice(planned, script.renaming.episodes_max - copies.first_of_load(steps))
+        first = told["first_episode"]
+        planned = copies.of_load(steps, source["seed"], shortens=self._shortens, spreads=told["spreads"], first=first)
+        self._planned = islice(planned, script.renaming.episodes_max - first)
         for stream in streams:
             stream.sent = told["sent"].get(stream.source["name"], 0)
         self.called = {

@@ -162,6 +162,8 @@ class Noted(FaultEvent):
 
 
 EPISODES_DIFFER = "episodes-differ"  # noted when they do so after a fault, with the `inputs` that were sent by then
+EPISODES_SEEN = "episodes-seen"  # noted whenever another number of `episodes` is seen to differ
+WAIT_CUT_SHORT = "wait-cut-short"  # noted when a run ends with differences that need more patience than `rested_s`
 TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few brokers for any write
 
 

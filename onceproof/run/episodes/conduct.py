@@ -1,4 +1,4 @@
-"""The episodes of one run: measure the standard, wait for the effects of the load, and store them.
+"""Lead the episodes of one run through their phases: the measuring, the load, the last wait and the storing.
 
 The standard is measured in each run, before its faults, so that a description stays right when the program changes.
 Only if a fault must hit the program's first batch is it measured after the faults.
@@ -8,37 +8,41 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.base.deadlines import coded, until_none
+from onceproof.harness.base.deadlines import coded
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import calm, outcome, promises, repairs
-from onceproof.harness.episodes.copies import STANDARD, Copy
+from onceproof.harness.episodes import blame, finality, promises, standard
+from onceproof.harness.episodes.blame import Blame, Calm
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.finality import Passing
+from onceproof.harness.episodes.histories import History
 from onceproof.harness.episodes.outcome import Outcome
-from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
+from onceproof.harness.record.events import WorkloadFailed
 from onceproof.run import rest
-from onceproof.run.episodes import outputs, pending
+from onceproof.run.episodes import control, outputs
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
+from onceproof.run.episodes.last_wait import LastWait
+from onceproof.run.episodes.measuring import Measuring
 from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
 from onceproof.run.episodes.run_effects import RunEffects
 from onceproof.workloads.episodes.script import read_renaming
 
 _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that was sent in a burst
-_WRONG_S = 3.0
-_MISSING_S = 12.0
-_KEPT_S = 65.0
 _SNAPSHOT_S = 20.0  # for the records of the rows that were there before the start
 
 
 class EpisodeConduct:
-    """It is the `Program` of its rig. `say` prints a line. `needs_control` is known once the effects are stored."""
+    """It is the `Program` of its rig. `say` prints a line. `wanted_control` is known once the effects are stored."""
 
     def __init__(self, context: FaultContext, folder: Path, master: str, say: Callable[[str], None]) -> None:
         processes = context.workers.processes
@@ -59,7 +63,10 @@ class EpisodeConduct:
         self._mirrors = self._effects.mirrors
         self._before: Look = []
         self._sent: dict[str, int] = {}
-        self.needs_control = False
+        self._first_episode = standard.episodes_of_second_measurement(self.steps).stop
+        self.last_wait = LastWait(context, self, self._effects, self._quiet_s, say)
+        self.stops_at_first_difference = False
+        self.wanted_control: control.Wanted | None = None
 
     def look(self) -> Look:
         """Return what the outputs hold."""
@@ -98,7 +105,6 @@ class EpisodeConduct:
             self._new_rig().note_reads(self._renaming)
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
-            self._effects.begin_at(self._before)
             try:
                 self._measure(is_late=False)
             except DeadlineError as error:
@@ -109,6 +115,7 @@ class EpisodeConduct:
         is_called = all(step.call for step in self._renaming.steps)
         return {
             "sent": self._sent,
+            "first_episode": self._first_episode,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "statuses": self._standard.statuses if self._standard else [],
@@ -130,35 +137,7 @@ class EpisodeConduct:
             self._measure(is_late=True)
         if rest.follows_from_offsets(self._context.names.pipeline) and not self._mirrors.tables:
             return
-        look: Look | None = None
-        last: Outcome | None = None
-        changed_at = time.monotonic()
-        has_told = False
-
-        def remaining() -> str:
-            nonlocal look, last, changed_at, has_told
-            if (latest := self._effects.whole_look()) != look:
-                look = latest
-                if (found := self._effects.outcome(latest)) != last:
-                    last = found
-                    changed_at = time.monotonic()
-                if self._mirrors.follow(latest):
-                    changed_at = time.monotonic()
-            assert last is not None
-            if self.promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
-                changed_at = time.monotonic()
-            quiet_s = time.monotonic() - changed_at
-            differences = counted(len(last.differences), "difference")
-            if last.may_change and quiet_s > _WRONG_S and not has_told:
-                has_told = True
-                self._say(
-                    f"the program may still hold work, as in an outbox ({differences} from the standard); waiting "
-                    f"until nothing has changed for {self.patience_s(last):.0f} s"
-                )
-            return "" if quiet_s >= self.patience_s(last) else differences
-
-        deadline_s = 2 * max(_KEPT_S, self._context.plan.scenario.done.quiet_s or 0) + self._quiet_s
-        until_none("the effects to stop changing", remaining, deadline_s=deadline_s, every_s=0.5, abort=self.check)
+        self.last_wait.wait(stops_early=self.stops_at_first_difference, reads_outputs=self.promises.may_compensate)
 
     def outcome_so_far(self, *, is_resting: bool = False) -> tuple[list[Copy], Outcome]:
         """Return the episodes that have ended and how they differ. Raises HarnessError.
@@ -186,24 +165,22 @@ class EpisodeConduct:
         """Read all outputs afresh, since a log may have lost records, and write them among the run's tables."""
         if self._standard is None:
             return
-        final = self._effects.final_look()
-        found = self._effects.store(final, pending.after_crash(self._context, self._folder, self._effects.copies()))
-        self.needs_control = self._without_vouched(found).needs_control and not self.promises.independent
-
-    def _without_vouched(self, found: Outcome) -> Outcome:
-        """Return an outcome without the damages for which the calm episodes take the place of a control run."""
-        since = calm.calm_since(self._context.plan.scenario, self._context.history.events())
-        if since is None:
-            return found
-        earlier, calm_ones = self._effects.count_around(since)
-        if not calm.is_clean(found, since, earlier=earlier, calm=calm_ones):
-            return found
-        return replace(found, damages=[damage for damage in found.damages if not calm.can_vouch_for(damage[1])])
-
-    @property
-    def load(self) -> tuple[int, int]:
-        """The number of inputs that the generator has sent, and their timestamp."""
-        return self._effects.steady_inputs(), self._timestamp_ms
+        events = self._context.history.events()
+        outcome = self._effects.store(self._effects.final_look()).after_rest(finality.rested_s(events))
+        if events.first(WorkloadFailed):  # no control run says anything about what the program has not come to
+            passing = Passing(self._effects.copies(), outcome.damages, self.steps)
+            damages = [damage for damage in outcome.damages if not passing.may_be_on_its_way(*damage)]
+            outcome = replace(outcome, damages=damages, shared=())
+        since = blame.calm_since(self._context.plan.scenario, events)
+        calm = None if since is None or not outcome.damages else Calm(since, *self._effects.count_around(since))
+        decides_blame = Blame(outcome, self._standard, self.promises, calm=calm).needs_control
+        if decides_blame or outcome.histories:
+            self.wanted_control = control.Wanted(
+                records=self._effects.steady_inputs(),
+                timestamp_ms=self._timestamp_ms,
+                histories=outcome.histories,
+                decides_blame=decides_blame,
+            )
 
     @property
     def _quiet_s(self) -> float:
@@ -211,42 +188,20 @@ class EpisodeConduct:
         is_answered = all(step.call for step in self._renaming.steps)
         return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
-    def patience_s(self, found: Outcome) -> float:
-        """Return for how long these differences must stay as they are before they are final."""
-        may_go_on = found.other_endings or self._mirrors.differ
-        if not may_go_on and all(difference.doubt == "question" for difference in found.differences):
-            return self._quiet_s
-        if found.may_change or found.other_endings:  # nothing says when another ending is complete
-            least_s = _KEPT_S
-        else:
-            is_surplus = all(difference.went_too_far for difference in found.shared)
-            is_surplus &= all(outcome.is_repeat(difference) for _, difference in found.damages)
-            missing_s = _KEPT_S if self._may_repair(found) else _MISSING_S
-            least_s = _WRONG_S if is_surplus and not self._mirrors.differ else missing_s
-        return max(least_s + self._quiet_s, self._context.plan.scenario.done.quiet_s or 0)
-
-    def _may_repair(self, found: Outcome) -> bool:
-        assert self._standard is not None
-        responses = set(self._standard.responses)
-        tables = (self.outputs_reached & self._effects.tables) - responses
-        others = (self.outputs_reached - tables) | responses
-        return repairs.are_possible(found, self.promises, tables=tables, others=others)
-
     @coded("no-standard")
     def _measure(self, *, is_late: bool) -> None:
         rig = self._new_rig()
-        episodes = self._effects.episodes
+        measuring = Measuring(rig, self._renaming, self.promises, before=self._before, quiet_s=self._quiet_s)
+        replay = self._context.workers.processes.replay
+        if replay and replay.histories:
+            histories = [History(*history) for history in replay.histories]
+            measuring.send_histories(histories, partial(control.withholding_records, self._context))
         sinks = self._context.names.pipeline.sinks
         required = {sink.name for sink in sinks if sink.least and not self.promises.waives(sink.name)}
         earlier = {output.name: output.items for output in self.look()}
 
         def has_all_outputs(look: Look) -> bool:
             return required <= {output.name for output in look if output.items != earlier.get(output.name, [])}
-
-        def equals_the_burst(look: Look) -> bool:
-            of_episodes = self._effects.read(look, episodes).of_episodes
-            whole, burst = (of_episodes.get(episode, ()) for episode in (STANDARD, STANDARD + self.steps))
-            return Counter(effect.output for effect in whole) >= Counter(effect.output for effect in burst)
 
         self._say(f"sending the {counted(self.steps, 'sample')} without faults, to learn their effects")
         began = time.monotonic()
@@ -256,16 +211,14 @@ class EpisodeConduct:
             self._quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
         )
         patience_s = _UNEQUAL_S + time.monotonic() - began
-        between = rig.send_standard(self._renaming, "paced", self._quiet_s)
+        measuring.send_standard(beginnings, "paced")
         rig.refuse_failures()
-        whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=patience_s, needs_commits=True)
+        moments = measuring.conclude(measuring.await_standard(patience_s), patience_s)
         rig.write_ledger()
         self._effects.own_copies = rig.copies
         self._sent = rig.sent
-        moments = Moments(
-            before=self._before, beginnings=beginnings, whole=whole, between=between, statuses=rig.statuses
-        )
-        self._effects.adopt(moments, episodes=episodes, is_late=is_late)
+        self._first_episode = measuring.first_free
+        self._effects.adopt(moments, episodes=max(measuring.first_free, self._effects.episodes), is_late=is_late)
 
     def _new_rig(self) -> Rig:
         processes = self._context.workers.processes

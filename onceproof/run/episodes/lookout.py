@@ -4,8 +4,8 @@ The lookout gives no verdict. It only ends the faults early, so that Spark can g
 the plans that were left out go into the next run.
 
 While episodes differ, the next plan is held back and the load stays calm. Its episodes count towards those that take
-the place of a control run (`harness/episodes/calm.py`). That time does not shorten the wait for late effects at the end
-of the run, since a program may make up for them only when it is idle.
+the place of a control run (`harness/episodes/blame.py`). That time does not shorten the wait for late effects at the
+end of the run, since a program may make up for them only when it is idle.
 
 A total that all episodes share can be compared only while none is under way. So if there is one, the load rests for a
 moment after the first plan and after the third.
@@ -23,14 +23,16 @@ from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.base.text import counted
 from onceproof.harness.context import recovery
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import calm
+from onceproof.harness.episodes import blame, finality
 from onceproof.harness.episodes.copies import Copy
-from onceproof.harness.episodes.outcome import Damage, Outcome, is_repeat
+from onceproof.harness.episodes.finality import Damage, Passing
+from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.model.plans.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import FaultBegins, FaultOutcome, Finished, Noted, Sent
-from onceproof.harness.record.events.of_faults import EPISODES_DIFFER
+from onceproof.harness.record.events.of_faults import EPISODES_DIFFER, EPISODES_SEEN
+from onceproof.run.episodes import last_wait
 from onceproof.run.episodes.conduct import EpisodeConduct
 
 CALM_S = 2.0  # before the first fault
@@ -44,7 +46,6 @@ _CONTROL_START_S = 15.0
 _RESTS_AFTER = (1, 3)  # plans; the likeliest come first
 _REST_S = 15.0  # for the program to catch up
 _BUSY_AGAIN_S = 0.5
-_PASSING = ("may-come", "not-processed", "unread")
 _BEFORE_FAULT_S = 1.0  # what has ended so long before the first fault was hardly touched by it
 
 
@@ -54,10 +55,11 @@ class Steering:
 
     With `stops_early`, optional faults are left out once episodes are damaged. `unfit` is called before the first
     fault, and makes the calm episodes until then stand for a run without faults. It returns why faults are to be left
-    out, by their ids.
+    out, by their ids. If the campaign `needs_one_finding`, the run ends as soon as one difference is final.
     """
 
     stops_early: bool = False
+    needs_one_finding: bool = False
     unfit: Callable[[], Mapping[str, str]] | None = None
 
 
@@ -97,22 +99,21 @@ class Lookout:
     def await_calm_episodes(self) -> None:
         """After the last fault, keep the load going for as long as that saves a control run."""
         context = self._context
-        since = calm.calm_since(context.plan.scenario, context.history.events())
+        since = blame.calm_since(context.plan.scenario, context.history.events())
         if since is None:
             return
         if not self._has_stopped and self._has_time():
             self._stay_damaged()
-        needing = [difference for _, difference in self._lasting if not is_repeat(difference)]
-        if not needing or not all(map(calm.can_vouch_for, needing)) or self._episodes.promises.independent:
+        if self._episodes.promises.independent or not blame.would_spare_control(self._lasting):
             return
         faults_s = since - self._began
-        calm_s = calm.needed(self._lasting, 1) * faults_s
+        calm_s = blame.calm_episodes_needed(self._lasting, 1) * faults_s
         if calm_s > (time.monotonic() - since) + (time.monotonic() - self._began) + _CONTROL_START_S:
             return  # a control run is over sooner
 
         def remaining() -> str:
             earlier, calm_ones = self._episodes.count_around(since)
-            needed = calm.needed(self._lasting, earlier)
+            needed = blame.calm_episodes_needed(self._lasting, earlier)
             is_enough = calm_ones >= needed or context.history.events().first(Finished, source="generator")
             return "" if is_enough else f"{calm_ones:,} of {needed:,.0f} are sent"
 
@@ -158,6 +159,7 @@ class Lookout:
             return False
         episodes = {copy.episode for copy, _ in suspects}
         self._say(f"{counted(len(episodes), 'episode|episodes differs|differ')} from the standard so far")
+        last_wait.note(self._context, EPISODES_SEEN, episodes=len(episodes))
         patience_s = self._patience_s(Outcome(damages=suspects, shared=(), allowed={}))
 
         def is_decided() -> bool:
@@ -169,6 +171,8 @@ class Lookout:
         what = "late effects of these episodes"
         until(what, is_decided, deadline_s=patience_s + _MARGIN_S, every_s=_LOOK_EVERY_S)
         self._lasting = suspects
+        if len(lasting := {copy.episode for copy, _ in suspects}) != len(episodes):
+            last_wait.note(self._context, EPISODES_SEEN, episodes=len(lasting))
         if suspects and outcomes:
             self._context.note(Noted(fault=outcomes[-1].fault, what=EPISODES_DIFFER, data={"inputs": inputs}))
         return bool(suspects)
@@ -210,7 +214,7 @@ class Lookout:
 
     def _patience_s(self, found: Outcome) -> float:
         """The end of the run waits for a job that repairs these differences, and the other plans follow if one does."""
-        return min(self._episodes.patience_s(found) - _ENDING_S, _HELD_S)
+        return min(self._episodes.last_wait.seconds_for(found.first_final_s) - _ENDING_S, _HELD_S)
 
     def _look(self) -> list[Damage]:
         """Return the damages that are not just effects on their way; none if the outputs cannot be read now."""
@@ -222,25 +226,21 @@ class Lookout:
             return []
         first_fault = self._context.history.events().first(FaultBegins)
         calm_until = first_fault.at - _BEFORE_FAULT_S if first_fault else inf
-        suspects = overtaken(sent, found, self._episodes.steps, calm_until=calm_until)
+        suspects = left_behind(sent, found, self._episodes.steps, calm_until=calm_until)
         if self._episodes.promises.hides_work:  # what is missing may come much later, and the other plans give it time
-            return [damage for damage in suspects if is_repeat(damage[1])]
+            return [damage for damage in suspects if damage[1].is_repeat]
         return suspects
 
 
-def overtaken(sent: list[Copy], found: Outcome, steps: int, *, calm_until: float) -> list[Damage]:
-    """Return the duplicates, and the damages of episodes after which a whole one on their partition is right.
+def left_behind(sent: list[Copy], found: Outcome, steps: int, *, calm_until: float) -> list[Damage]:
+    """Return the damages that are not on their way.
 
     Open differences count only in episodes that have ended by `calm_until`, since they make every plan undecided.
     """
-    damaged = {copy.episode for copy, _ in found.damages}
-    latest_right: dict[int, float] = {}
-    for copy in sent:
-        if copy.length == steps and not copy.ending and copy.episode not in damaged:
-            latest_right[copy.partition] = max(copy.began, latest_right.get(copy.partition, 0.0))
+    passing = Passing(sent, found.damages, steps)
     return [
         (copy, difference)
         for copy, difference in found.damages
-        if (not difference.doubt or (copy.ended < calm_until and difference.doubt not in _PASSING))
-        and (difference.cls == "duplicate" or latest_right.get(copy.partition, 0.0) > copy.ended)
+        if (not difference.doubts or (copy.ended < calm_until and difference.doubt not in finality.IN_PASSING))
+        and not passing.may_be_on_its_way(copy, difference)
     ]

@@ -3,6 +3,7 @@
 import math
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -11,7 +12,7 @@ from confluent_kafka import Producer
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes.copies import EMPTY, STANDARD, Copy, Mode, beginnings
+from onceproof.harness.episodes.copies import EMPTY, Copy, Mode, beginnings
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.model.applications.effects import is_waived
@@ -21,7 +22,7 @@ from onceproof.run.episodes.news import News
 from onceproof.workloads.episodes.called_input import CalledInput
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
-from onceproof.workloads.episodes.sender import Sender
+from onceproof.workloads.episodes.sender import Limits, Sender
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
 
@@ -65,9 +66,9 @@ class Rig:
     """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes.
 
     `draining_s` is for how long the outputs kept changing in the last `settle`. `safe_quiet_s` is longer than
-    the pauses that the program has made between effects of committed inputs, as a slow relay does. `statuses` is as in
-    `Standard`, and `failures` says why the last episodes that were sent have ended early. A new row in an output that
-    `waivers` name, as in a table of heartbeats, is not taken for a late effect.
+    the pauses that the program has made between effects of committed inputs, as a slow relay does. `statuses` has
+    those of the steps of each episode, and `failures` says why the last episodes that were sent have ended early. A new
+    row in an output that `waivers` name, as in a table of heartbeats, is not taken for a late effect.
     """
 
     def __init__(
@@ -92,7 +93,7 @@ class Rig:
         self.copies: list[Copy] = []
         self.draining_s = 0.0
         self.safe_quiet_s = 0
-        self.statuses: list[int] = []
+        self.statuses: dict[int, list[int]] = {}
         self.failures: Sequence[str] = ()
         self._streams: dict[str, Stream] = {}
         self._responses: dict[tuple[str, int], Any] = {}
@@ -108,13 +109,19 @@ class Rig:
 
     def send(self, renaming: Renaming, copies: Sequence[Copy]) -> None:
         """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError."""
-        self._send(renaming, copies, self._new_sender(renaming, copies))
+        self.begin(renaming, copies)({})
+
+    def begin(
+        self, renaming: Renaming, copies: Sequence[Copy], orders: Mapping[int, Sequence[int]] | None = None
+    ) -> Callable[[Limits], None]:
+        """Return what sends episodes as `send` does, but only up to some steps. Some may have `orders` of their own."""
+        return partial(self._send, renaming, copies, self._new_sender(renaming, copies, orders=orders))
 
     def send_alone(self, step: Step, index: int, first_id: int) -> None:
         """Send a sample as it is, as the step `index` of the samples. It may refer to the earlier ones."""
         renaming = Renaming([step], (), first_id)
         copies = [Copy(episode=0, length=1, mode="burst")]
-        self._send(renaming, copies, self._new_sender(renaming, copies, index, self._responses))
+        self._send(renaming, copies, self._new_sender(renaming, copies, index, self._responses), {})
 
     def note_reads(self, renaming: Renaming, *, of_samples: bool = False) -> None:
         """Let each look from now on make the reads of an episode that has no step."""
@@ -125,19 +132,6 @@ class Rig:
     def send_beginnings(self, renaming: Renaming, mode: Mode) -> None:
         """Send the episodes with the first step, with the first two, and so on."""
         self.send(renaming, beginnings(len(renaming.steps), mode))
-
-    def send_standard(self, renaming: Renaming, mode: Mode, quiet_s: float) -> list[Look]:
-        """Send the standard episode. If it has calls, return the outputs at rest after each step but the last."""
-        copies = [Copy(episode=STANDARD, length=len(renaming.steps), mode=mode)]
-        sender = self._new_sender(renaming, copies)
-        between: list[Look] = []
-        for sent, step in enumerate(renaming.steps[:-1], 1) if any(step.call for step in renaming.steps) else ():
-            self._send(renaming, copies, sender, steps_max=sent)
-            only_reads = step.call is not None and step.call.only_reads
-            between.append(self._program.look() if only_reads else self.settle(quiet_s, needs_commits=True))
-        self._send(renaming, copies, sender)
-        self.statuses = [sender.statuses.get(step, 0) for step in range(len(renaming.steps))] if sender.statuses else []
-        return between
 
     def refuse_failures(self) -> None:
         """Raise WorkloadError if one of the last episodes that were sent has ended early."""
@@ -150,6 +144,7 @@ class Rig:
         copies: Sequence[Copy],
         first_step: int = 0,
         responses: dict[tuple[str, int], Any] | None = None,
+        orders: Mapping[int, Sequence[int]] | None = None,
     ) -> Sender:
         """Return a sender that has begun these episodes, with the timestamps of the steps from `first_step` on."""
         script = Script(renaming, self._sources)
@@ -172,16 +167,15 @@ class Rig:
             responses=responses,
         )
         for copy in copies:
-            sender.begin(copy)
+            self.statuses[copy.episode] = sender.begin(copy, (orders or {}).get(copy.episode))
         return sender
 
-    def _send(self, renaming: Renaming, copies: Sequence[Copy], sender: Sender, steps_max: float = math.inf) -> None:
+    def _send(self, renaming: Renaming, copies: Sequence[Copy], sender: Sender, limits: Limits) -> None:
         def remaining() -> str:
-            sender.advance(steps_max=steps_max)
+            sender.advance(limits=limits)
             self._producer.poll(0)
-            if sender.sent >= steps_max and not sender.calls:
-                return ""
-            return f"{sender.sent} steps are sent, and {counted(sender.open, 'episode')} wait" if sender.open else ""
+            waiting = sender.waiting(limits)
+            return f"{sender.sent} steps are sent, and {counted(waiting, 'episode')} wait" if waiting else ""
 
         what = "the program to commit or answer the steps that others wait for"
         until_none(what, remaining, deadline_s=_DEADLINE_S, every_s=_SEND_EVERY_S, abort=self._program.check)
@@ -199,12 +193,14 @@ class Rig:
         is_complete: Callable[[Look], bool] | None = None,
         patience_s: float = 0.0,
         needs_commits: bool = False,
+        minds_lag: bool = True,
         at_most_s: float = float("inf"),
         deadline_s: float = _DEADLINE_S,
     ) -> Look:
         """Return the outputs once they have stayed as they are for `quiet_s`, and the program has committed its inputs.
 
         Outputs that `is_complete` accepts need no commits, unless `needs_commits`. Others get `patience_s` more.
+        No commit is awaited unless it `minds_lag`.
         Outputs that change all the time, as with a heartbeat, are taken as they are. Raises DeadlineError.
         """
         began = changed_at = behind_at = news_at = time.monotonic()
@@ -213,7 +209,7 @@ class Rig:
 
         def remaining() -> str:
             nonlocal look, changed_at, behind_at, news_at, complete
-            is_behind = self._program.is_behind()
+            is_behind = minds_lag and self._program.is_behind()
             latest = self._program.look()
             now = time.monotonic()
             if latest != look:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from onceproof.harness.base import listening
+from onceproof.harness.model.applications.effects import UNFED_INPUTS
 from onceproof.harness.record import memberships
 from onceproof.suite.drafting import built_in_database, stages
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
@@ -237,7 +238,7 @@ def _leftovers(seen: Observation, kept: list[Path]) -> Iterator[Question]:
             name="other-inputs",
             text=f"It also reads {', '.join(unfed)}. To send something there, add --sample {unfed[0]}=FILE. May that "
             "stay empty, as a topic for retries does?",
-            if_yes=[waiver(f"the input {', '.join(unfed)}", "It has no samples.")],
+            if_yes=[waiver(UNFED_INPUTS + ", ".join(unfed), "It has no samples.")],
             if_no=None,
         )
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from onceproof.harness.base import connect_calls
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes import blind_spots, promises, words
+from onceproof.harness.episodes import amounts, blind_spots, promises, words
 from onceproof.harness.episodes.fields import repeats_a_key
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.model.applications.effects import EpisodesSpec
@@ -169,5 +169,12 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
     else:
         yield f"By this description, all {len(load.copies)} episodes of the trial have the expected effects."
     tables = [output.name for output in load.last if output.is_table]
+    for table in sorted(standard.outputs.intersection(tables).difference(standard.reads)):
+        states = [[row for row in effects if row.output == table] for effects in standard.beginnings]
+        for column in () if promised.waives(table) else sorted(amounts.counts_writes(states)):
+            yield (
+                f"{table}.{column} rises by 1 with each write, so a repeated input is a finding there. If it is only a "
+                f'version, add "{table}.{column}" to [effects.waive].'
+            )
     for says in blind_spots.of_standard(standard, promised, tables, repeats_a_key=repeats_a_key(seen.experiment.steps)):
         yield f"blind spot: {says}"

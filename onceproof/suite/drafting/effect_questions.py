@@ -22,6 +22,7 @@ _INDEPENDENT = (Setting(("episodes",), "independent", True),)
 _FIELDS_MAX = 4  # with more, it is no longer the same row with some fields changed
 _OFFSETS = "Kafka's offsets differ in this way."
 _OFFSETS_OR_QUERY = f"{_OFFSETS} If it is a window or a total across keys, a query could check it."
+_RACE = "Sent one at a time, the samples give the expected value, so this may be a race or a mistake in a batch."
 _QUERY = 'Describe the outputs with a query instead, as the manual does under "When episodes do not fit".'
 
 
@@ -106,6 +107,8 @@ def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> 
     options = [[name] for name in fields[:_FIELDS_MAX]]
     options += [fields] if 1 < len(fields) <= _FIELDS_MAX else []
     hint = _OFFSETS if any(found.name == output and found.answers for found in load.last) else _OFFSETS_OR_QUERY
+    if found.damages and all(copy.mode == "burst" for copy, _ in found.damages) and load.moments.again:
+        hint = _RACE
     for names in [*options, [output]]:
         patterns = [name if "*" in output else escape(name) for name in names]
         question = Question(

@@ -211,6 +211,7 @@ class BatteryStrategy:
         is_opening = cases is not None and record.habits is None
         run.steering = Steering(
             stops_early=self.journal.first or not record.wrong,
+            needs_one_finding=self.journal.first,
             unfit=partial(self._unfit, run, cases or ()) if is_opening else None,
         )
 

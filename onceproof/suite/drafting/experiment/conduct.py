@@ -11,12 +11,14 @@ from onceproof.harness.episodes import copies, outcome, standard, words
 from onceproof.harness.episodes.copies import Copy, Mode
 from onceproof.harness.episodes.effect import LINKS
 from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.histories import End
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming, new_first_id
 from onceproof.harness.episodes.requests import name_of_read
 from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.run.episodes.measuring import Measuring
 from onceproof.run.episodes.rig import Look, Rig
 from onceproof.suite.drafting.experiment import candidates, fit, pace
 from onceproof.suite.drafting.experiment.candidates import Candidates, Fields
@@ -59,12 +61,14 @@ class Load:
     copies: Sequence[Copy]
     last: Look
 
-    def judge(self, promises: Promises) -> tuple[Standard, Outcome]:
-        """Return what a run would make of it under these promises."""
+    def judge(self, promises: Promises, ends: Sequence[End] = ()) -> tuple[Standard, Outcome]:
+        """Return what a run would make of it under these promises, if its control run has measured these ends."""
         reader = EffectReader(self.renaming, self.moments.before, promises, began_s=self.began_s)
-        episodes = max(copy.episode for copy in self.copies) + 1
+        numbers = (*(copy.episode for copy in self.copies), *(number for number, *_ in self.moments.histories))
+        episodes = max(numbers) + 1
         measured = standard.of_moments(reader, self.moments, steps=len(self.renaming.steps), episodes=episodes)
-        return measured, outcome.of_run(measured, promises, self.copies, reader.read(self.last, episodes))
+        effects = reader.read(self.last, episodes)
+        return measured, outcome.of_run(replace(measured, ends=list(ends)), promises, self.copies, effects)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -260,31 +264,32 @@ class Experimenter:
         before = self._last
         self._say("sending copies side by side, to see whether they all have the same effects")
         self._rig.copies.clear()
-        between: list[Look] = []
+        promises = Promises(waivers=self._waivers)
+        measuring = Measuring(self._rig, renaming, promises, before=before, quiet_s=self._settle_s)
         self._rig.note_reads(renaming)
         of_beginnings = self._work(partial(self._rig.send_beginnings, renaming, self._mode))
         self._rig.refuse_failures()
         beginnings = self._last
         self._refuse_late_effects()
         self._earlier_trial = renaming, copies.first_of_load(steps), beginnings
-        of_whole = self._work(lambda: between.extend(self._rig.send_standard(renaming, self._mode, self._settle_s)))
+        of_whole = self._work(partial(measuring.send_standard, beginnings, self._mode))
         self._rig.refuse_failures()
         self._refuse_late_effects(sent_since=copies.STANDARD)
         self._earlier_trial = renaming, copies.first_of_load(steps), self._last
-        moments = Moments(
-            before=before, beginnings=beginnings, whole=self._last, between=between, statuses=self._rig.statuses
-        )
+        moments = measuring.conclude(self._last, patience_s=0)
 
         def load_with(look: Look) -> Load:
             sent = list(self._rig.copies)
             return Load(renaming=renaming, began_s=self._original.began_s, moments=moments, copies=sent, last=look)
 
         def is_complete(look: Look) -> bool:
-            return not load_with(look).judge(Promises(waivers=self._waivers))[1].differences
+            return not load_with(look).judge(promises)[1].differences
 
         affordable = _SLOW_LOAD_S * pace.records_per_s(of_whole, of_beginnings) // steps
         size = min(_LOAD_EPISODES, max(_SLOW_LOAD_EPISODES, affordable))
-        planned = list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), size))
+        planned = list(
+            islice(copies.of_load(steps, 1, shortens=False, spreads=spreads, first=measuring.first_free), size)
+        )
         send = partial(self._rig.send, renaming)
         of_load = self._work(partial(send, [copy for copy in planned if copy.mode != "spread"]), is_complete)
         if spreads:  # these wait for commits, so their time says nothing about the program's rate

@@ -1,0 +1,167 @@
+"""Compare the effects of an episode with those of the standard's first steps, output by output.
+
+A response is compared only if it came. Each step that an output lacks is a difference of its own, so that a doubt
+about one step says nothing about the others.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from functools import lru_cache
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes import amounts, generated_ids
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import LINKS, REPEATED, STATUS, TIME, Effect, is_amount, only_lacks_elements
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.standard import Standard
+from onceproof.harness.episodes.states import States
+
+_ABSENT = ("404", "410")
+_ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
+
+
+class Comparison:
+    """`tables` are the outputs that have rows, and so no order."""
+
+    def __init__(self, standard: Standard, promises: Promises, tables: Collection[str]) -> None:
+        self._standard = standard
+        self._promises = promises
+        self._tables = tables
+        self._states = States(standard, promises, tables)
+        self._expected = [grouped((effect.output, effect) for effect in effects) for effects in standard.beginnings]
+        self._compared = lru_cache(maxsize=5_000)(self._compare)  # speed: many episodes are damaged alike
+
+    def differences(self, length: int, effects: Sequence[Effect]) -> Sequence[Difference]:
+        """Return the differences from an episode with so many steps."""
+        return self._compared(length, tuple(effects))
+
+    def _compare(self, length: int, effects: tuple[Effect, ...]) -> list[Difference]:
+        expected = self._expected[length]
+        actual = grouped((effect.output, effect) for effect in effects)
+        differences: list[Difference] = []
+        for output in sorted({*expected, *actual} - {LINKS}):
+            if self._promises.waives(output) or self._promises.is_for_retries(output, self._standard.outputs):
+                continue
+            if self._standard.answers_by_id(output):
+                differences += self._compare_responses(length, actual.get(output, []), effects)
+            else:
+                differences += map(self._under_guarantee, self._compare_output(output, length, actual.get(output, [])))
+        if all(difference.is_allowed for difference in differences):
+            differences += generated_ids.differences(expected.get(LINKS, []), actual.get(LINKS, []), self._promises)
+        return differences
+
+    def _compare_output(self, output: str, length: int, actual: Sequence[Effect]) -> Iterator[Difference]:
+        expected = self._expected[length].get(output, [])
+        missing = tuple((Counter(expected) - Counter(actual)).elements())
+        extra = tuple((Counter(actual) - Counter(expected)).elements())
+        if strange := tuple(effect for effect in extra if effect not in expected):
+            changed = self._changed(output, missing, extra, length)
+            if not (changed.doubts or self._promises.asks_about_fields(output)):
+                yield changed
+                return
+            # A doubt about these effects covers neither the others that are missing, nor those that are there twice.
+            replaced = _replaced_by(strange, missing)
+            yield self._changed(output, replaced, strange, length)
+            missing = tuple((Counter(missing) - Counter(replaced)).elements())
+            extra = tuple(effect for effect in extra if effect in expected)
+        for steps, lacking in self._standard.by_step(missing, length).items():
+            yield Difference(output=output, cls="lost", missing=lacking, happened="dropped", steps=steps)
+        if extra:
+            steps = self._standard.steps_writing(extra, length)
+            yield Difference(output=output, cls="duplicate", extra=extra, happened="repeated", steps=steps)
+        if not strange and output not in self._tables and output not in self._promises.unordered:
+            whole = ([effect for effect in effects if effect not in missing] for effects in (expected, actual))
+            yield from _compare_order(output, *whole)
+
+    def _changed(self, output: str, missing: tuple[Effect, ...], extra: tuple[Effect, ...], length: int) -> Difference:
+        """Classify a difference with effects that the episode should not have at all."""
+        difference = Difference(output=output, cls="wrong-aggregate", missing=missing, extra=extra)
+        moved = amounts.moves(missing, extra)
+        fit = amounts.fit(moved, [by_output.get(output, []) for by_output in self._expected[: length + 1]])
+        if any(self._states.is_other(effect, is_explained=fit is not None) for effect in extra):
+            return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
+        if not missing and any(map(self._states.has_new_words, extra)):  # such as a note on a duplicate
+            return replace(difference, cls="corrupted").in_doubt("differs")
+        if all(TIME in effect.key for effect in extra) and not moved:
+            return difference.in_doubt("differs")  # a day or an hour has ended within the episode
+        if self._standard.depends_on_batches:
+            return difference
+        if fit:
+            fitted = replace(difference, happened=fit[0], steps=fit[1])
+            return fitted if self._records_agree(fitted) else replace(fitted, steps=())
+        if self._standard.known.issuperset(extra) and self._is_state(output):
+            return replace(difference, happened="dropped", steps=self._standard.steps_writing(missing, length))
+        has_new_text = any(not is_amount(text) for effect in extra for _, text in self._states.unknown_fields(effect))
+        return replace(difference, cls="corrupted") if has_new_text else difference
+
+    def _records_agree(self, fitted: Difference) -> bool:
+        """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
+        if self._is_state(fitted.output):
+            return True
+        added = (effect for step in fitted.steps for effect in self._standard.added_by(step))
+        of_steps = sum(effect.output == fitted.output for effect in added)
+        surplus = len(fitted.extra) - len(fitted.missing)
+        return surplus == (of_steps if fitted.is_repeat else -of_steps)
+
+    def _is_state(self, output: str) -> bool:
+        return output in self._tables or output in self._promises.latest
+
+    def _under_guarantee(self, difference: Difference) -> Difference:
+        allowed = _ALLOWS.get(self._promises.guarantee(difference.output))
+        if difference.happened == allowed:
+            return replace(difference, is_allowed=True)
+        if allowed is None or difference.doubts or difference.happened or difference.cls == "reordered":
+            return difference
+        if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
+            return difference  # a repeat adds records, and does not change their text
+        return difference.in_doubt("guarantee")
+
+    def _compare_responses(
+        self, length: int, responses: Sequence[Effect], effects: Sequence[Effect]
+    ) -> Iterator[Difference]:
+        """Yield the differences of a route. `effects` are all of the episode."""
+        for response in (effect for effect in responses if REPEATED not in effect.cells):
+            step, wanted = self._standard.usual_response(response, length)
+            if wanted == response:
+                continue
+            if response.output in self._standard.responses:
+                yield Difference(
+                    output=response.output, cls="corrupted", missing=(wanted,), extra=(response,), steps=(step,)
+                ).in_doubt("other-response")
+            else:
+                yield self._compare_read(wanted, response, length, effects)
+
+    def _compare_read(self, wanted: Effect, response: Effect, length: int, effects: Sequence[Effect]) -> Difference:
+        lost = Difference(output=response.output, cls="lost", missing=(wanted,), extra=(response,))
+        status = response.cells.get(STATUS, "")
+        wanted_status = wanted.cells.get(STATUS, "")
+        is_gone = status.startswith(_ABSENT) and not wanted_status.startswith(_ABSENT)
+        if is_gone or (only_lacks_elements(response, wanted) and self._ends_early(length, effects)):
+            steps = self._standard.steps_writing([wanted], length)
+            return self._under_guarantee(replace(lost, happened="dropped", steps=steps))
+        if status == wanted_status or wanted_status.startswith(_ABSENT):
+            return self._under_guarantee(self._changed(response.output, (wanted,), (response,), length))
+        return replace(lost, cls="corrupted").in_doubt("unread")
+
+    def _ends_early(self, length: int, effects: Sequence[Effect]) -> bool:
+        """Return whether the rows and records of an episode are exactly those of fewer steps than it has."""
+        *shorter, whole = (set(self._standard.stored(some)) for some in self._standard.beginnings[: length + 1])
+        actual = set(self._standard.stored(effects))
+        return actual != whole and actual in shorter
+
+
+def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[Effect, ...]:
+    """Return the missing effects in whose places these are."""
+    turned = Difference(output=strange[0].output, cls="corrupted", missing=tuple(strange), extra=tuple(missing))
+    return tuple(wanted for actual, wanted in turned.pairs() if actual and wanted)
+
+
+def _compare_order(output: str, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:
+    """Yield the first key whose records are in another order. With repeats, only the first copy of each counts."""
+    written = grouped((effect.key, effect) for effect in actual)
+    for key, in_order in grouped((effect.key, effect) for effect in expected if effect.key).items():
+        arrange = tuple if len(in_order) == len(written[key]) else lambda effects: tuple(dict.fromkeys(effects))
+        if arrange(in_order) != arrange(written[key]):
+            yield Difference(output=output, cls="reordered", missing=arrange(in_order), extra=arrange(written[key]))
+            return

@@ -1,0 +1,215 @@
+"""Can something still come? The waits of a run and its verdict both ask here.
+
+    an episode                                              its effects
+    has an input that is not committed                      may come
+    has a row in another state, as in an outbox             may come, as far as they have that row's ids
+    has a row, and no later episode is complete             may come
+    has a row in one table, and lacks one in another        are final after 65 s, since a job can find such rows
+    lacks effects from which nothing is left                are final after 12 s
+    has effects too often                                   are final after 3 s
+
+Those are seconds in which no output changes. A row does not hold work if it only waits for a consumer, as an order does
+that is `PENDING` until its payment is reported. A history in which the consumers get no record shows such rows.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from typing import TypeVar
+
+from onceproof.harness.episodes import histories
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Difference, Doubt
+from onceproof.harness.episodes.effect import Effect
+from onceproof.harness.episodes.histories import History, comparable
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import Effects
+from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.episodes.standard import Standard
+from onceproof.harness.episodes.states import States
+from onceproof.harness.record.events import Noted
+from onceproof.harness.record.events.of_faults import WAIT_CUT_SHORT
+from onceproof.harness.record.history import Events
+
+Damage = tuple[Copy, Difference]
+Either = TypeVar("Either", Difference, SharedDifference)
+SURPLUS_S = 3.0
+MISSING_S = 12.0
+HELD_S = 65.0  # for a relay or a job that runs once a minute
+# An episode with such a doubt has left the course of the standard, so nothing says when or where it ends.
+UNSETTLED: frozenset[Doubt] = frozenset(("may-come", "ends-otherwise", "overtaken"))
+IN_PASSING: frozenset[Doubt] = frozenset(("may-come", "not-processed", "unread"))
+
+
+class Passing:
+    """Which episodes the program has got past: it has completed a whole one that began later on their partition."""
+
+    def __init__(self, copies: Iterable[Copy], damages: Iterable[Damage], steps: int) -> None:
+        behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
+        self._latest: dict[int, float] = {}
+        for copy in copies:
+            if copy.length == steps and not copy.ending and copy.episode not in behind:
+                self._latest[copy.partition] = max(copy.began, self._latest.get(copy.partition, -inf))
+
+    def may_be_on_its_way(self, copy: Copy, difference: Difference) -> bool:
+        """Return whether a program that is still at work may just not have come to it yet."""
+        return _may_be_behind(difference) and self._latest.get(copy.partition, -inf) <= copy.ended
+
+
+class Finality:
+    """That of a run with these `copies` and `damages`. The `unprocessed` episodes have an uncommitted step."""
+
+    def __init__(
+        self,
+        standard: Standard,
+        promises: Promises,
+        effects: Effects,
+        *,
+        copies: Sequence[Copy],
+        damages: Sequence[Damage],
+        unprocessed: Collection[int],
+    ) -> None:
+        self._standard = standard
+        self._promises = promises
+        self._effects = effects
+        self._unprocessed = unprocessed
+        self._states = States(standard, promises, effects.tables)
+        self._passing = Passing(copies, damages, standard.steps)
+        reached = {*standard.outputs, *standard.shared_outputs}
+        self._tables = (reached & effects.tables).difference(standard.responses)
+        visible = (reached - self._tables).union(standard.responses)
+        self._hides_work = promises.hides_work or not promises.waives_only_fields_of(visible)
+        behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
+        self._retried_until: dict[tuple[str, int], int] = {}
+        for episode in effects.of_episodes.keys() - behind:
+            for record, partition, offset in self._retries(episode):
+                lane = record.output, partition
+                self._retried_until[lane] = max(offset, self._retried_until.get(lane, -1))
+
+    def add(self, copy: Copy, differences: Sequence[Difference]) -> list[Difference]:
+        """Return the differences of an episode, each with its patience, and with a doubt if it is not final."""
+        holders = list(self._holders(copy, differences))
+        is_held, wanted = self._is_held(copy, holders)
+        if holders and not is_held:
+            differences = [self._as_stuck(copy, difference) for difference in differences]
+        held_steps = self._standard.steps_about(holders) if is_held else set()
+        patience_s = HELD_S if holders else self._patience_s({difference.output for difference in differences})
+        return [self._final(copy, difference, held_steps, wanted, patience_s) for difference in differences]
+
+    def add_to_total(self, total: SharedDifference) -> SharedDifference:
+        """Return the difference of a total with its patience."""
+        return _with_patience(total, SURPLUS_S if total.went_too_far else self._patience_s({total.output}))
+
+    def _final(
+        self,
+        copy: Copy,
+        difference: Difference,
+        held_steps: Collection[int],
+        wanted: Iterable[History],
+        patience_s: float,
+    ) -> Difference:
+        if difference.cls == "duplicate":  # nothing that comes later can undo it
+            return _with_patience(difference, SURPLUS_S)
+        if copy.episode in self._unprocessed:
+            difference = difference.in_doubt("not-processed")
+        if difference.is_about(held_steps) and (self._promises.may_compensate or not difference.is_repeat):
+            difference = difference.in_doubt("may-come", wanted)
+        stored = {effect.output for effect in self._effects.of_episodes.get(copy.episode, ())} & self._effects.tables
+        may_hold = self._promises.hides_work or bool(stored - {difference.output, *self._standard.responses})
+        is_passed = not self._passing.may_be_on_its_way(copy, difference) or self._has_later_effects(copy, difference)
+        if may_hold and not is_passed:
+            difference = difference.in_doubt("may-come")
+        return _with_patience(difference, SURPLUS_S if difference.is_repeat else patience_s)
+
+    def _patience_s(self, lacking: set[str]) -> float:
+        """A program can repair only what it can find. A row whose record is missing looks like any other."""
+        return HELD_S if self._hides_work or (self._tables & lacking and self._tables - lacking) else MISSING_S
+
+    def _holders(self, copy: Copy, differences: Sequence[Difference]) -> Iterator[Effect]:
+        """Yield the rows and records of an episode that may stand for work which is not finished."""
+        lacks_records = any(other.missing and other.output not in self._effects.tables for other in differences)
+        for difference in differences:
+            if "ends-otherwise" in difference.doubts:
+                yield from difference.extra
+            elif lacks_records and difference.output in self._effects.tables:
+                yield from filter(self._states.is_new_combination, self._standard.stored(difference.extra))
+        usual = self._standard.beginnings[copy.length]
+        effects = self._effects.of_episodes.get(copy.episode, ())
+        for row in (effect for effect in effects if self._promises.waives(effect.output) and effect not in usual):
+            sizes = [sum(other.output == row.output for other in some) for some in (effects, usual)]
+            if row.output not in self._standard.responses and (sizes[0] > sizes[1] or self._states.has_other_flag(row)):
+                yield row
+        for record, partition, offset in self._retries(copy.episode):
+            if self._retried_until.get((record.output, partition), -1) <= offset:
+                yield record
+
+    def _retries(self, episode: int) -> Iterator[tuple[Effect, int, int]]:
+        """Yield the records of an episode in topics for retries, each with its partition and offset."""
+        effects = self._effects.of_episodes.get(episode, ()) if self._promises.retry_topics else ()
+        places = iter(self._effects.places.get(episode, ()))
+        for effect in effects:
+            partition, offset = next(places, None) or (0, 0)
+            if self._promises.is_for_retries(effect.output, self._standard.outputs):
+                yield effect, partition, offset
+
+    def _is_held(self, copy: Copy, holders: Sequence[Effect]) -> tuple[bool, set[History]]:
+        """Return whether some effects may hold work, and which histories are not measured that would decide it."""
+        is_consumed = self._standard.statuses and self._promises.may_compensate and not self._promises.endings
+        if not (holders and is_consumed and all(holder.output in self._effects.tables for holder in holders)):
+            return bool(holders), set()
+        hurried = histories.hurried(copy.length)
+        ends = [end for end in map(self._standard.end_of, hurried) if end is not None]
+        if len(ends) < len(hurried):
+            return True, hurried
+        actual = comparable(self._effects.of_episodes[copy.episode])
+        waiting = set()
+        for end in ends:
+            withheld = comparable(end.withheld)
+            earlier = comparable(self._standard.beginnings[end.history.awaited])
+            records = {effect for effect in withheld - earlier if effect.output not in self._effects.tables}
+            if records and records <= actual.keys():
+                waiting.update(withheld)
+        return not waiting.issuperset(comparable(holders)), set()
+
+    def _as_stuck(self, copy: Copy, difference: Difference) -> Difference:
+        """A row that waits for a record which its consumer has passed is no other ending."""
+        if "ends-otherwise" not in difference.doubts:
+            return difference
+        steps = self._standard.steps_writing(difference.missing, copy.length)
+        doubts = difference.doubts - {"ends-otherwise"}
+        is_allowed = self._promises.guarantee(difference.output) == "at-most-once"
+        return replace(difference, cls="lost", happened="dropped", steps=steps, doubts=doubts, is_allowed=is_allowed)
+
+    def _has_later_effects(self, copy: Copy, difference: Difference) -> bool:
+        """Return whether a step after a lost one has its effects on the same output."""
+        later = range(max(difference.steps, default=copy.length) + 1, copy.length)
+        written = (effect for step in later for effect in self._standard.added_by(step))
+        actual = self._effects.of_episodes.get(copy.episode, ())
+        return difference.cls == "lost" and any(
+            effect.output == difference.output and effect in actual and effect not in difference.missing
+            for effect in written
+        )
+
+
+def rested_s(events: Events) -> float:
+    """Return the patience that the last wait of a run has had. It has had enough, unless it was cut short."""
+    noted = events.first(Noted, what=WAIT_CUT_SHORT)
+    return float(noted.data["rested_s"] or 0) if noted else inf
+
+
+def after_rest(difference: Either, rested_s: float) -> Either:
+    """Return a difference of a run that has waited only until its outputs had not changed for so long."""
+    if difference.patience_s <= rested_s:
+        return difference
+    return replace(difference.in_doubt("may-come"), histories=frozenset())
+
+
+def _with_patience(difference: Either, patience_s: float) -> Either:
+    if "question" in difference.doubts:  # no wait would close it
+        return difference
+    return replace(difference, patience_s=HELD_S if difference.doubts & UNSETTLED else patience_s)
+
+
+def _may_be_behind(difference: Difference) -> bool:
+    is_surplus = difference.is_repeat or difference.cls in ("duplicate", "reordered")
+    return not (is_surplus or difference.is_allowed or "guarantee" in difference.doubts)

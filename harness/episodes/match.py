@@ -1,0 +1,204 @@
+"""Has an episode its effects? Its effects must be one of its allowed ends.
+
+    its last call            its allowed ends
+    is acknowledged          that of all its steps
+    is rejected              that without the last step
+    has no known outcome     either one
+    reports a failure        the same for that call, if the user has listed this response in `endings`
+
+Kafka writes several records atomically only in a transaction. So a call that is not acknowledged, and only adds records
+to one at-least-once topic, may have any of them. An episode that has a value of the user's `endings` has ended in
+another allowed way, as far as the steps with those ids go.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+from http import HTTPStatus
+
+from onceproof.harness.episodes import histories
+from onceproof.harness.episodes.comparison import Comparison
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import GENERATED_ID, Effect
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.standard import Standard
+
+
+@dataclass(frozen=True, kw_only=True)
+class Match:
+    """How an episode differs from the nearest of its allowed ends, and how many of its steps may have taken effect."""
+
+    differences: Sequence[Difference]
+    lengths: tuple[int, ...]
+    has_other_ending: bool = False
+
+
+class Matcher:
+    """`tables` are the outputs that have rows."""
+
+    def __init__(self, standard: Standard, promises: Promises, tables: Collection[str]) -> None:
+        self._standard = standard
+        self._promises = promises
+        self._tables = tables
+        self._comparison = Comparison(standard, promises, tables)
+
+    def match(self, copy: Copy, effects: Sequence[Effect]) -> Match:
+        """Return how the effects of an episode fit its allowed ends."""
+        match = Match(differences=self._comparison.differences(copy.length, effects), lengths=(copy.length,))
+        if copy.ending:
+            match = self._with_or_without_last_call(copy, effects, match.differences)
+        differences = self._without_failed_calls(copy, effects, match.differences)
+        marked = [effect for difference in differences for effect in self._marks_of_endings(difference)]
+        if not marked:
+            return replace(match, differences=differences)
+        steps = self._standard.steps_about(marked)
+        left = [part for difference in differences for part in self._left_by_ending(difference, steps)]
+        return replace(match, differences=left, has_other_ending=True)
+
+    def _with_or_without_last_call(
+        self, copy: Copy, effects: Sequence[Effect], with_last: Sequence[Difference]
+    ) -> Match:
+        step = copy.length - 1
+        without_last = self._comparison.differences(step, effects)
+        ends = {step: without_last}
+        if copy.ending == "unknown" or self._standard.statuses[step] >= HTTPStatus.BAD_REQUEST:
+            ends[copy.length] = with_last
+        if fitting := [length for length, differences in ends.items() if not _wrong(differences)]:
+            exact = [length for length in fitting if not ends[length]]
+            return Match(differences=ends[(exact or fitting)[0]], lengths=tuple(fitting))
+        begun = {difference.output for difference in _wrong(without_last) if self._shows(step, difference)}
+        if not begun:
+            is_hidden = copy.ending == "unknown" and not self._written_by(step)
+            return Match(differences=without_last, lengths=(step, copy.length) if is_hidden else (step,))
+        if copy.ending == "rejected":
+            differences = self._after_rejection(copy, begun, without_last, is_whole=not _wrong(with_last))
+        else:
+            differences = self._half_done(step, begun, with_last, without_last)
+        return Match(differences=differences, lengths=(step, copy.length))
+
+    def _shows(self, step: int, difference: Difference) -> bool:
+        """Return whether a difference from the end before a step shows that this step has begun."""
+        added = self._standard.added_by(step)
+        removed = self._standard.removed_by(step)
+        if difference.output in self._standard.responses:
+            return False
+        if any(effect in added for effect in difference.extra) or any(
+            effect in removed for effect in difference.missing
+        ):
+            return True
+        # An unknown row in the place of one of an earlier step is that step's.
+        is_written = any(effect.output == difference.output for effect in self._standard.stored(added))
+        return is_written and difference.cls != "duplicate" and len(difference.extra) > len(difference.missing)
+
+    def _after_rejection(
+        self, copy: Copy, begun: set[str], differences: Sequence[Difference], *, is_whole: bool
+    ) -> list[Difference]:
+        """Only a sample that is rejected alike shows what a rejection may leave, such as a row in an audit log."""
+        alike = [step for step, status in enumerate(self._standard.statuses) if status == copy.status]
+        alike = [step for step in alike if step not in self._standard.reading_steps]
+        excused = {effect.output for step in alike for effect in self._standard.added_by(step)}
+
+        def judged(difference: Difference) -> Difference:
+            is_of_success = self._standard.known.issuperset(difference.extra)
+            if is_whole or (alike and is_of_success and difference.output not in excused):
+                return _as_phantom(difference, copy.length - 1)
+            return replace(difference, is_allowed=False).in_doubt("differs")
+
+        return [judged(difference) if difference.output in begun else difference for difference in differences]
+
+    def _half_done(
+        self, step: int, begun: set[str], with_last: Sequence[Difference], without_last: Sequence[Difference]
+    ) -> Sequence[Difference]:
+        """The tables say whether a call has happened. Records of one that has not are phantoms."""
+        wrong = _wrong(with_last)
+        lacking = {difference.output for difference in wrong if difference.happened == "dropped"}
+        if any(map(self._may_repeat, begun & lacking)):  # its rows may follow from just the records that are there
+            if self._only_adds_records(step):
+                return [difference for difference in with_last if not _is_loss_of(step, difference)]
+            return [_in_doubt_if_about(step, difference) for difference in with_last]
+        if not begun.isdisjoint(self._tables) or all(difference.output not in self._tables for difference in wrong):
+            return with_last
+        if any(difference.doubts and difference.output not in self._standard.reads for difference in wrong):
+            return with_last  # a table may follow from a topic, and then its rows are only late
+        return [_as_phantom(other, step) if other.output in begun else other for other in without_last]
+
+    def _without_failed_calls(
+        self, copy: Copy, effects: Sequence[Effect], differences: Sequence[Difference]
+    ) -> Sequence[Difference]:
+        """Return what is left if each call that reports a failure may have all of its effects, or none."""
+        reports = [
+            difference
+            for difference in differences
+            if difference.output in self._standard.responses and self._promises.marks_ending(*difference.pairs()[0])
+        ]
+        if not reports or self._standard.shares_rows:
+            return differences
+        failed = {step for report in reports for step in report.steps}
+        left = [difference for difference in differences if difference not in reports]
+        for step in failed:
+            losses = [difference for difference in left if _is_loss_of(step, difference)]
+            missing = Counter(effect for difference in losses for effect in difference.missing)
+            if self._written_by(step) <= missing or self._only_adds_records(step):
+                left = [difference for difference in left if difference not in losses]
+        if not any(difference.is_about(self._standard.with_followers(failed)) for difference in _wrong(left)):
+            return left
+        without_failed = histories.one_at_a_time(step for step in range(copy.length) if step not in failed)
+        end = self._standard.end_of(without_failed)
+        if end is not None and self._lasting(end.effects) == self._lasting(effects):
+            return []
+        wanted = [without_failed] if end is None else []
+        return [*left, *(report.in_doubt("other-response", wanted) for report in reports)]
+
+    def _marks_of_endings(self, difference: Difference) -> Iterator[Effect]:
+        if difference.cls in ("duplicate", "phantom", "reordered") or difference.output in self._standard.responses:
+            return
+        for expected, actual in difference.pairs():
+            if actual is not None and self._promises.marks_ending(expected, actual):
+                yield actual
+
+    def _left_by_ending(self, difference: Difference, steps: Collection[int]) -> Iterator[Difference]:
+        """Yield what an allowed ending of some steps does not explain: duplicates, also of what only it writes."""
+        twice = tuple(effect for effect, count in Counter(difference.extra).items() if count > 1)
+        if difference.cls == "duplicate" or difference.is_allowed or not difference.is_about(steps):
+            yield difference
+        elif twice and self._promises.guarantee(difference.output) != "at-least-once":
+            yield Difference(output=difference.output, cls="duplicate", extra=twice).in_doubt("differs")
+
+    def _written_by(self, step: int) -> Counter[Effect]:
+        return Counter(filter(self._is_compared, self._standard.added_by(step)))
+
+    def _lasting(self, effects: Sequence[Effect]) -> Counter[Effect]:
+        return histories.comparable(filter(self._is_compared, effects))
+
+    def _is_compared(self, effect: Effect) -> bool:
+        return effect.output not in self._standard.responses and not self._promises.waives(effect.output)
+
+    def _only_adds_records(self, step: int) -> bool:
+        """Return whether a call only adds records to one topic, and would add the same ones if it came again."""
+        written = (*self._standard.added_by(step), *self._standard.removed_by(step))
+        stored = [effect for effect in written if effect.output not in self._standard.responses]
+        outputs = {effect.output for effect in stored}
+        if len(outputs) != 1 or self._standard.emptied or self._standard.shares_rows:
+            return False
+        return all(map(self._may_repeat, outputs)) and not any(GENERATED_ID in effect.content for effect in stored)
+
+    def _may_repeat(self, output: str) -> bool:
+        return output not in self._tables and self._promises.guarantee(output) == "at-least-once"
+
+
+def _wrong(differences: Sequence[Difference]) -> list[Difference]:
+    return [difference for difference in differences if not difference.is_allowed]
+
+
+def _is_loss_of(step: int, difference: Difference) -> bool:
+    return difference.cls == "lost" and difference.steps == (step,)
+
+
+def _in_doubt_if_about(step: int, difference: Difference) -> Difference:
+    is_covered = difference.cls != "duplicate" and difference.is_about([step])
+    return difference.in_doubt("part-of-batch") if is_covered else difference
+
+
+def _as_phantom(difference: Difference, step: int) -> Difference:
+    return replace(difference, cls="phantom", happened="", steps=(step,), doubts=frozenset(), is_allowed=False)

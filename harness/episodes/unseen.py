@@ -1,0 +1,83 @@
+"""What no effect can show about the calls that failed or came again. Each of these differences is open.
+
+the program may have forgotten an earlier call     a later one for the same id has failed as it then does
+a retry may have taken effect again                only the id in its response leads to its effects
+a retry was refused                                although the call has had no effect
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from http import HTTPStatus
+
+from onceproof.harness.episodes import histories
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import REPEATED, SAMPLE, STATUS, UNSTORED_ID, Effect, field_of, serialize
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.standard import Standard
+
+
+class UnseenCalls:
+    """`tables` are the outputs that have rows."""
+
+    def __init__(self, standard: Standard, promises: Promises, tables: Collection[str]) -> None:
+        self._standard = standard
+        self._promises = promises
+        self._tables = tables
+
+    def differences(self, copy: Copy, effects: Sequence[Effect], *, lengths: Collection[int]) -> Iterator[Difference]:
+        """Yield those of an episode of which so many steps may have taken effect."""
+        last = copy.length - 1
+        if copy.ending:
+            yield from self._forgotten(copy)
+        if not copy.retried:
+            return
+        yield from self._repeated(copy, effects)
+        is_refused = copy.ending and HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR
+        if is_refused and copy.length not in lengths:
+            for undone in self._changes(last)[:1]:
+                yield Difference(output=undone.output, cls="lost", missing=(undone,)).in_doubt("retry-refused")
+
+    def _forgotten(self, copy: Copy) -> Iterator[Difference]:
+        last = copy.length - 1
+        for earlier in self._standard.follows[last]:
+            changes = self._changes(earlier)
+            is_refused = copy.ending == "rejected" and copy.status > 0
+            is_stored = any(effect.output in self._tables for effect in changes)
+            has_crashed = copy.status == HTTPStatus.INTERNAL_SERVER_ERROR and not is_stored
+            if not (is_refused or has_crashed or not (changes or self._standard.shares_rows)):
+                continue
+            without_it = histories.one_at_a_time(step for step in range(copy.length) if step != earlier)
+            end = self._standard.end_of(without_it)
+            is_measured = end is not None and len(end.statuses) == len(without_it.steps)
+            if end is not None and is_measured and end.statuses[-1] != copy.status:
+                continue  # without the earlier call, this one gets another response
+            for usual in self._responses(last):
+                failure = {SAMPLE: usual.cells[SAMPLE], STATUS: str(copy.status or "no response")}
+                failed = usual._replace(content=serialize(failure))
+                difference = Difference(output=usual.output, cls="lost", missing=(usual,), extra=(failed,))
+                yield difference.in_doubt("unanswered", [without_it] if end is None else [])
+                return
+
+    def _repeated(self, copy: Copy, effects: Sequence[Effect]) -> Iterator[Difference]:
+        standard = self._standard
+        for response in (effect for effect in effects if REPEATED in effect.cells):
+            _, usual = standard.usual_response(response, copy.length)
+            unstored = {(usual.output, field_of(path)) for path, text in response.cells.items() if text == UNSTORED_ID}
+            if unstored.intersection(standard.stored_ids) and not self._promises.waives(response.output):
+                difference = Difference(output=usual.output, cls="lost", missing=(usual,), extra=(response,))
+                yield difference.in_doubt("differs")
+        askable = {effect[:2] for effect in standard.beginnings[0]}
+        for step in range(copy.length) if not standard.shares_rows else ():
+            changes = self._changes(step)
+            by_its_id = (
+                effect.output in standard.reads and effect.key and effect[:2] not in askable for effect in changes
+            )
+            for usual in self._responses(step) if changes and all(by_its_id) else ():
+                yield Difference(output=usual.output, cls="lost", missing=(usual,)).in_doubt("unanswered")
+                return
+
+    def _responses(self, step: int) -> list[Effect]:
+        return [effect for effect in self._standard.added_by(step) if effect.output in self._standard.responses]
+
+    def _changes(self, step: int) -> list[Effect]:
+        return self._standard.changes_by(step, self._promises)
