@@ -38,12 +38,15 @@ def mismatches(output, expected, actual):
         yield Flaw(says=f"{output} has {actual} instead of {expected}")
 
 
-def stray_receipts(servers, sent, applied):
-    """Yield each request that the inbox has although it was not applied, so that its retry would be swallowed."""
+def wrong_receipts(servers, sent, applied):
+    """Yield each request about which the inbox is wrong, so that its retry would be swallowed or applied again."""
     inbox = servers.tables.get("inbox")
-    for step in sent if inbox else ():
-        if step not in applied and step.request.headers["idempotency-key"] in inbox.rows:
-            yield Flaw(says=f"{inbox.name} has a request without its effects")
+    for step in sent:
+        if inbox is None or step.request is None:
+            continue
+        has_receipt = step.request.headers["idempotency-key"] in inbox.rows
+        if has_receipt != (step in applied):
+            yield Flaw(says=f"{inbox.name} {'has' if has_receipt else 'lacks'} the key of {step.request}")
 
 
 def misplaced_total(output, expected, actual):

@@ -1,11 +1,11 @@
 """A counter's row must be the sum of its events, each taken as often as the guarantee allows."""
 
-from tests.drawn.services.accounting import Flaw, mismatches, misplaced_total, stray_receipts
+from tests.drawn.services.accounting import Flaw, mismatches, misplaced_total, wrong_receipts
 from tests.drawn.services.description import AT_LEAST_ONCE, AT_MOST_ONCE, EXACTLY_ONCE
 
 
 def flaws(design, servers, sent, applied):
-    yield from stray_receipts(servers, sent, applied)
+    yield from wrong_receipts(servers, sent, applied)
     for entity in dict.fromkeys(step.value[design.party] for step in sent):
         events = [step.value for step in applied if step.value[design.party] == entity]
         row = servers.tables["counters"].rows.get(entity, {})

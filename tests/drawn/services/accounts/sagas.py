@@ -6,14 +6,14 @@ is then no loss.
 
 from dataclasses import replace
 
-from tests.drawn.services.accounting import Flaw, mismatches, misplaced_total, stray_receipts
+from tests.drawn.services.accounting import Flaw, mismatches, misplaced_total, wrong_receipts
 
 
 def flaws(design, servers, sent, applied):
     commands = {_action(step): step.value for step in sent}
     done = {_action(step) for step in applied}
     orders = servers.tables["orders"].where(design.party, commands.get("place", {}).get(design.party))
-    yield from stray_receipts(servers, sent, applied)
+    yield from wrong_receipts(servers, sent, applied)
     yield from mismatches(f"the count of {design.tables['orders']}", int("place" in done), len(orders))
 
     ending = _role_of_state(design, orders[0]) if orders else None
