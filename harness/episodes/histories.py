@@ -43,6 +43,11 @@ class End:
     statuses: list[int]
     withheld: list[Effect]
 
+    @property
+    def is_complete(self) -> bool:
+        """Whether each step was sent. A step is not if an earlier one has failed, or if it needs a missing response."""
+        return len(self.statuses) == len(self.history.steps)
+
     def is_answered_as(self, usual: Sequence[int]) -> bool:
         """Return whether each step was sent and got its usual status, without which it shows another course."""
         return self.statuses == [usual[step] for step in self.history.steps]

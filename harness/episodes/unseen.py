@@ -38,25 +38,30 @@ class UnseenCalls:
                 yield Difference(output=undone.output, cls="lost", missing=(undone,)).in_doubt("retry-refused")
 
     def _forgotten(self, copy: Copy) -> Iterator[Difference]:
+        """Without an earlier call, the last one may get another response than it has, which rules that out."""
         last = copy.length - 1
-        for earlier in self._standard.follows[last]:
-            changes = self._changes(earlier)
-            is_refused = copy.ending == "rejected" and copy.status > 0
-            is_stored = any(effect.output in self._tables for effect in changes)
-            has_crashed = copy.status == HTTPStatus.INTERNAL_SERVER_ERROR and not is_stored
-            if not (is_refused or has_crashed or not (changes or self._standard.shares_rows)):
-                continue
-            without_it = histories.one_at_a_time(step for step in range(copy.length) if step != earlier)
-            end = self._standard.end_of(without_it)
-            is_measured = end is not None and len(end.statuses) == len(without_it.steps)
-            if end is not None and is_measured and end.statuses[-1] != copy.status:
-                continue  # without the earlier call, this one gets another response
-            for usual in self._responses(last):
-                failure = {SAMPLE: usual.cells[SAMPLE], STATUS: str(copy.status or "no response")}
-                failed = usual._replace(content=serialize(failure))
-                difference = Difference(output=usual.output, cls="lost", missing=(usual,), extra=(failed,))
-                yield difference.in_doubt("unanswered", [without_it] if end is None else [])
-                return
+        forgettable = [earlier for earlier in self._standard.follows[last] if self._may_be_forgotten(earlier, copy)]
+        omissions = [[earlier] for earlier in forgettable] + [forgettable] * (len(forgettable) > 1)
+        tried = [
+            histories.one_at_a_time(step for step in range(copy.length) if step not in left_out)
+            for left_out in omissions
+        ]
+        ends = [end for end in map(self._standard.end_of, tried) if end is not None]
+        is_measured = len(ends) == len(tried)
+        if is_measured and all(end.is_complete and end.statuses[-1] != copy.status for end in ends):
+            return
+        for usual in self._responses(last):
+            failure = {SAMPLE: usual.cells[SAMPLE], STATUS: str(copy.status or "no response")}
+            failed = usual._replace(content=serialize(failure))
+            difference = Difference(output=usual.output, cls="lost", missing=(usual,), extra=(failed,))
+            yield difference.in_doubt("unanswered", () if is_measured else tried)
+
+    def _may_be_forgotten(self, earlier: int, copy: Copy) -> bool:
+        changes = self._changes(earlier)
+        is_refused = copy.ending == "rejected" and copy.status > 0
+        is_stored = any(effect.output in self._tables for effect in changes)
+        has_crashed = copy.status == HTTPStatus.INTERNAL_SERVER_ERROR and not is_stored
+        return is_refused or has_crashed or not (changes or self._standard.shares_rows)
 
     def _repeated(self, copy: Copy, effects: Sequence[Effect]) -> Iterator[Difference]:
         standard = self._standard

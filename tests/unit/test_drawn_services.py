@@ -6,7 +6,6 @@ from itertools import islice
 import pytest
 
 from onceproof.harness.episodes import copies
-from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
 from tests.drawn.services import drawing, report, trials, truth
 from tests.drawn.services.world import World
@@ -14,8 +13,8 @@ from tests.drawn.services.world import World
 _SEEDS = drawing.seeds(0, 100)
 
 
-def _renaming(service, order=list):
-    return Renaming(order(service.description.steps), service.description.fields, 400_000_000)
+def _renaming(service):
+    return Renaming(service.description.steps, service.description.fields, 400_000_000)
 
 
 def _loaded(service, *, is_calm=False):
@@ -41,12 +40,10 @@ def judged():
     return [trials.run(seed) for seed in _SEEDS]
 
 
-@pytest.mark.skip(reason="the judge does not meet this target yet")
 def test_no_correct_service_is_invalid_and_no_damaged_one_is_valid(judged):
     assert [trial.service.seed for trial in judged if trial.is_misjudged] == []
 
 
-@pytest.mark.skip(reason="the judge does not meet this target yet")
 def test_nearly_all_damaged_episodes_are_findings(judged):
     assert report.share_reported(judged) >= report.SHARE_MIN
 
@@ -104,18 +101,3 @@ def test_work_under_a_long_lease_is_missing_at_rest_and_is_no_damage():
 def test_a_seed_gives_the_same_world_each_time():
     for service in map(drawing.draw, _SEEDS[:8]):
         assert _loaded(service).settle() == _loaded(service).settle()
-
-
-def test_steps_can_be_sent_singly_and_in_any_order():
-    for service in map(drawing.draw, _SEEDS):
-        world = World(service)
-        backwards = _renaming(service, lambda steps: steps[::-1])
-        steps = len(backwards.steps)
-        at_once = Copy(episode=1, length=steps, mode="burst")
-        singly = Copy(episode=2, length=steps, mode="burst")
-        world.send(backwards, [at_once])
-        for index in reversed(range(steps)):
-            world.send_step(_renaming(service), [singly], index)
-            world.settle()
-        assert world.copies == [at_once, singly]
-        assert at_once.length == singly.length

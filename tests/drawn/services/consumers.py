@@ -27,6 +27,8 @@ def subscribe(servers, group, topic, handle, *, habit="", batch_max=1, takes_bat
 
     def consume(partition):
         while True:
+            if servers.withholds_records:
+                yield Wait("released")
             first = topic.committed[group, partition]
             fetched = enumerate(topic.partitions[partition][first : first + batch_max], first)
             batch = [{**record, "partition": partition, "offset": offset} for offset, record in fetched]

@@ -3,21 +3,19 @@
 This is the only file of the simulator that knows the judge.
 """
 
-from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 
-from onceproof.harness.episodes import blind_spots, copies, outcome, promises, shared, standard, words
-from onceproof.harness.episodes.copies import STANDARD, Copy
-from onceproof.harness.episodes.masking import without_drawn_ids
-from onceproof.harness.episodes.outcome import Outcome
-from onceproof.harness.episodes.reading import EffectReader
+from onceproof.harness.episodes import blind_spots, copies, promises, words
+from onceproof.harness.episodes.blame import Blame, varying_outputs
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.scenarios import scenario
+from onceproof.run.episodes.measuring import Measuring
+from onceproof.suite.drafting.experiment.conduct import Load
 from tests.drawn.services.world import World
 
 _EPISODES = 60
+_QUIET_S = 1.0
 _FIRST_ID = 400_000_000
 
 
@@ -31,92 +29,60 @@ class Judgement:
     lines: list[str]
 
 
-@dataclass(frozen=True, kw_only=True)
-class _Run:
-    standard: Standard
-    outcome: Outcome
-    tables: frozenset[str]
-
-
 def judge(world):
     """Measure the standard in a new world, send its load, and return the judgement."""
     described = scenario.parse(world.service.description.as_mapping(), where="drawn.toml")
     promised = promises.of_scenario(described)
-    run = _run(world, promised)
-    found = run.outcome
-    is_steady = all(copy.episode != STANDARD for copy, _ in found.damages)
-    blames_faults = not found.needs_control or promised.independent or _has_clean_control(world, run, promised)
-
-    def is_proved(difference):
-        return not difference.doubt and (blames_faults or (is_steady and outcome.is_repeat(difference)))
+    load = _load(world, promised)
+    standard, outcome = load.judge(promised)
+    blame = Blame(outcome, standard, promised)
+    if blame.needs_control or outcome.histories:
+        calm_world = World(world.service, is_calm=True)
+        of_control, control = _load(calm_world, promised, outcome.histories).judge(promised)
+        _, outcome = load.judge(promised, of_control.ends)
+        tables = [output.name for output in load.last if output.is_table]
+        varying = varying_outputs(standard, of_control, control, promised, tables)
+        blame = Blame(outcome, standard, promised, varying=varying)
 
     def line(subject, difference):
-        standing = "finding" if is_proved(difference) else f"open, {difference.doubt or 'differs without faults'}"
-        return f"{subject}: {difference.cls} ({standing}): {words.example(difference)}"
+        why = ", ".join(sorted(difference.doubts)) or blame.objection(difference)
+        return f"{subject}: {difference.cls} ({f'open, {why}' if why else 'finding'}): {words.example(difference)}"
 
-    reasons = list(_vacuities(world, run, described, promised))
-    verdict = "unknown" if found.differences or reasons else "valid"
+    reasons = list(_vacuities(world, standard, described, promised))
+    verdict = "unknown" if outcome.differences or reasons else "valid"
     return Judgement(
-        verdict="invalid" if any(map(is_proved, found.differences)) else verdict,
-        findings=frozenset(copy.episode for copy, difference in found.damages if is_proved(difference)),
-        has_finding_in_total=any(map(is_proved, found.shared)),
+        verdict="invalid" if any(map(blame.is_proved, outcome.differences)) else verdict,
+        findings=frozenset(copy.episode for copy, difference in outcome.damages if blame.is_proved(difference)),
+        has_finding_in_total=any(map(blame.is_proved, outcome.shared)),
         lines=[
             *reasons,
-            *(line(f"episode {copy.episode}", difference) for copy, difference in found.damages),
-            *(line("total", difference) for difference in found.shared),
+            *(line(f"episode {copy.episode}", difference) for copy, difference in outcome.damages),
+            *(line("total", difference) for difference in outcome.shared),
         ],
     )
 
 
-def _run(world, promised):
+def _load(world, promised, histories=()):
     description = world.service.description
     renaming = Renaming(description.steps, description.fields, _FIRST_ID)
     steps = len(renaming.steps)
-    moments = _measure(world, renaming)
-    reader = EffectReader(renaming, moments.before, promised, began_s=world.timestamp_ms / 1000)
-    first = copies.first_of_load(steps)
-    measured = standard.of_moments(reader, moments, steps=steps, episodes=first)
-    planned = copies.of_load(steps, world.service.seed, shortens=measured.allows_short_episodes, spreads=True)
-    world.send_load(renaming, list(islice(planned, _EPISODES)))
-    effects = reader.read(world.settle(), first + _EPISODES)
-    found = outcome.of_run(measured, promised, world.copies, effects)
-    return _Run(standard=measured, outcome=found, tables=effects.tables)
-
-
-def _measure(world, renaming):
-    steps = len(renaming.steps)
     world.note_reads(renaming)
-    before = world.settle()
+    measuring = Measuring(world, renaming, promised, before=world.settle(), quiet_s=_QUIET_S)
+    if histories:
+        measuring.send_histories(histories, world.withholding_records)
     world.send(renaming, copies.beginnings(steps, "burst"))
-    beginnings = world.settle()
-    whole = [Copy(episode=STANDARD, length=steps, mode="paced")]
-    between = []
-    if any(step.call for step in renaming.steps):
-        for _ in range(steps - 1):
-            world.send_step(renaming, whole)
-            between.append(world.settle())
-    world.send(renaming, whole)
-    return Moments(before=before, beginnings=beginnings, whole=world.settle(), between=between, statuses=world.statuses)
-
-
-def _has_clean_control(world, run, promised):
-    control = _run(World(world.service, is_calm=True), promised)
-    return not control.outcome.differences and _compared(control, promised) == _compared(run, promised)
-
-
-def _compared(run, promised):
-    own = Counter(
-        (length, effect.output, without_drawn_ids(effect.content))
-        for length, effects in enumerate(run.standard.beginnings)
-        for effect in effects
-        if not promised.waives(effect.output)
+    measuring.send_standard(world.settle(), "paced")
+    moments = measuring.conclude(world.settle(), patience_s=0)
+    calm = Load(
+        renaming=renaming, began_s=world.timestamp_ms / 1000, moments=moments, copies=world.copies, last=moments.whole
     )
-    steps = shared.steps_of(run.standard, promised, run.tables)
-    return own, sorted(round(float(step), 6) for step in steps.values())
+    shortens = calm.judge(promised)[0].allows_short_episodes
+    planned = copies.of_load(steps, world.service.seed, shortens=shortens, spreads=True, first=measuring.first_free)
+    world.send_load(renaming, list(islice(planned, _EPISODES)))
+    return replace(calm, last=world.settle())
 
 
-def _vacuities(world, run, described, promised):
-    measured = run.standard
+def _vacuities(world, measured, described, promised):
     reached = {*measured.outputs, *measured.shared_outputs}
     for name, output in described.outputs.items():
         if name not in reached and output.each != "0..1" and not promised.waives(name):

@@ -31,12 +31,13 @@ class Sent:
 
 @dataclass(kw_only=True)
 class Episode:
-    """`last_place` has the topic, the partition and the offset of its last record."""
+    """`statuses` has that of each call. `last_place` has the topic, the partition and the offset of its last record."""
 
     renaming: Renaming
     copy: Copy
     sent: list[Sent] = field(default_factory=list)
     responses: dict = field(default_factory=dict)
+    statuses: list[int] = field(default_factory=list)
     last_place: tuple | None = None
 
     @property
@@ -45,7 +46,7 @@ class Episode:
 
 
 class Sender:
-    """`statuses` has the last status of each step, by its index. `failures` says why episodes have ended early."""
+    """`failures` says why episodes have ended early."""
 
     def __init__(self, servers, programs, *, is_idempotent):
         self._servers = servers
@@ -55,7 +56,6 @@ class Sender:
         self._counts = Counter()
         self._usual_statuses = {}
         self.responses = Responses(programs.read)
-        self.statuses = {}
         self.failures = []
 
     def send(self, episode, indexes, *, is_load):
@@ -71,7 +71,7 @@ class Sender:
             if step.call is None:
                 yield from self._produce(episode, step)
             else:
-                yield from self._call(episode, step, index, is_load=is_load)
+                yield from self._call(episode, step, is_load=is_load)
 
     def note_reads(self, episode):
         """Note each read whose ids are known by now, whether the episode will get so far or not."""
@@ -97,7 +97,7 @@ class Sender:
         source_index = list(self._servers.inputs).index(step.source)
         self._enter(copy, source_index, source_index * len(topic.partitions) + partition)
 
-    def _call(self, episode, step, index, *, is_load):
+    def _call(self, episode, step, *, is_load):
         copy = episode.copy
         position = step.call.position
         try:
@@ -115,9 +115,9 @@ class Sender:
             result = yield from self._caller.call(request, self._usual_statuses[position] if is_load else None)
             self._note_write(episode, step, request, result)
         copy.ended = self.clock_s
+        episode.statuses.append(result.reply.status)
         if not is_load:
-            self.statuses[index] = result.reply.status
-            self._usual_statuses.setdefault(position, result.reply.status)
+            self._usual_statuses[position] = result.reply.status
         if not result.ending:
             episode.responses[step.source, position] = {"headers": {}, "body": result.reply.body}
         self.note_reads(episode)

@@ -111,6 +111,7 @@ class Servers:
 
     def __init__(self, scheduler, partitions, *, spreads_sequences):
         self.scheduler = scheduler
+        self.withholds_records = False
         self.tables = {}
         self.topics = {}
         self.endpoints = {}

@@ -1,13 +1,14 @@
 """One start of a drawn service, which takes the place of the rig.
 
 world = World(service)
-world.send(renaming, copies)          # side by side, without faults, in the order of `renaming.steps`
-world.send_step(renaming, copies)     # only the next step of each
+world.send(renaming, copies)          # side by side, without faults
+world.begin(renaming, copies)         # returns what sends them up to some steps
 world.send_load(renaming, copies)     # one after the other, with the service's faults in the middle third
 world.settle()                        # the outputs at rest
 """
 
 import random
+from contextlib import contextmanager
 
 from onceproof.harness.episodes.copies import EMPTY, Copy
 from tests.drawn.services.scheduler import Scheduler, Sleep
@@ -20,8 +21,8 @@ _PATIENCE_S = 65.0
 class World:
     """A world that `is_calm` has no faults, as a control run has none.
 
-    `copies` has the episodes that have ended, and `load` those of `send_load` with what they sent. `statuses` has the
-    last status of each step outside the load. `faults_s` is when the faults began and ended, on the clock of `Copy`.
+    `copies` has the episodes that have ended, and `load` those of `send_load` with what they sent. `statuses` has those
+    of the calls of each episode. `faults_s` is when the faults began and ended, on the clock of `Copy`.
     """
 
     def __init__(self, service, *, is_calm=False):
@@ -37,7 +38,7 @@ class World:
         self.timestamp_ms = BEGAN_S * 1000
         self.copies = []
         self.load = []
-        self.statuses = []
+        self.statuses = {}
         self.faults_s = ()
 
     @property
@@ -49,19 +50,29 @@ class World:
         """Let each look from now on make the reads of an episode that has no step."""
         self._sender.note_reads(Episode(renaming=renaming, copy=Copy(episode=EMPTY, length=0, mode="burst")))
 
-    def send(self, renaming, copies):
-        """Send the steps that the copies have left. It returns with the last response, before the programs rest."""
-        for copy in copies:
-            self._begin(renaming, copy, range(len(copy.numbers), copy.length))
-        self._finish_sending()
-        self._note_statuses(renaming)
+    def refuse_failures(self):
+        assert not self.failures
 
-    def send_step(self, renaming, copies, index=None):
-        """Send one step of each copy: its next one, or that with this index. A copy ends after `length` steps."""
-        for copy in copies:
-            self._begin(renaming, copy, [len(copy.numbers) if index is None else index])
-        self._finish_sending()
-        self._note_statuses(renaming)
+    def send(self, renaming, copies):
+        """Send episodes. It returns with the last response, before the programs rest."""
+        self.begin(renaming, copies)({})
+
+    def begin(self, renaming, copies, orders=None):
+        def send_within(limits):
+            for copy in copies:
+                order = (orders or {}).get(copy.episode, range(copy.length))
+                episode = self._begin(renaming, copy, order[len(copy.numbers) : limits.get(copy.episode)])
+                self.statuses[copy.episode] = episode.statuses
+            self._finish_sending()
+
+        return send_within
+
+    @contextmanager
+    def withholding_records(self):
+        self.servers.withholds_records = True
+        yield
+        self.servers.withholds_records = False
+        self.scheduler.notify("released")
 
     def send_load(self, renaming, copies):
         """Send episodes at the service's rate. Each request must have been sent before, to know its usual status."""
@@ -71,9 +82,9 @@ class World:
         self.scheduler.spawn(None, self._disturb(len(copies) * every_s / 3))
         self._finish_sending()
 
-    def settle(self, *_, **__):
-        """Return the outputs once nothing has happened for 65 s. Work under a longer lease is then still held."""
-        self.scheduler.run(quiet_s=_PATIENCE_S)
+    def settle(self, quiet_s=_PATIENCE_S, **_):
+        """Return the outputs once nothing has happened for so long. Work under a longer lease is then still held."""
+        self.scheduler.run(quiet_s=quiet_s)
         return self.look()
 
     def look(self):
@@ -103,10 +114,6 @@ class World:
         self._sender.failures = []
         self.scheduler.run(is_done=lambda: not self._open)
         assert not self._open, "an episode waits for a commit that never comes"
-
-    def _note_statuses(self, renaming):
-        if statuses := self._sender.statuses:
-            self.statuses = [statuses.get(index, 0) for index in range(len(renaming.steps))]
 
     def _disturb(self, third_s):
         yield Sleep(third_s)
