@@ -14,6 +14,7 @@ from onceproof.harness.episodes.differences import Happened
 from onceproof.harness.episodes.effect import Effect
 
 Moves = dict[tuple[str, str], Decimal]
+_RESTS_MAX = 2_000
 
 
 def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
@@ -40,6 +41,32 @@ def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tup
     if len(fits) > 1:  # a repeated withdrawal and a lost deposit give the same
         return "", ()
     return next(iter(fits.items()), None)
+
+
+def can_give(moved: Moves, of_steps: Sequence[Moves], happened: Happened) -> bool | None:
+    """Return whether any steps, each dropped or else repeated any number of times, move the amounts by just so much.
+
+    Return None if that is not known, as when one step undoes another.
+    """
+    signs = {(name, amount > 0) for of_step in of_steps for name, amount in of_step.items()}
+    if len(signs) > len({name for name, _ in signs}):
+        return None
+    wanted = moved if happened == "repeated" else {name: -amount for name, amount in moved.items()}
+    rests = {frozenset(wanted.items())}
+    for of_step in filter(None, of_steps):
+        rests |= {less for rest in rests for less in _without_step(dict(rest), of_step, once=happened == "dropped")}
+        if len(rests) > _RESTS_MAX:
+            return None
+    return frozenset() in rests
+
+
+def _without_step(rest: Moves, of_step: Moves, *, once: bool) -> Iterator[frozenset[tuple[tuple[str, str], Decimal]]]:
+    """Yield what is left after taking a step away once, twice and so on, as long as no amount changes its sign."""
+    for _ in range(1 if once else _RESTS_MAX + 1):
+        if any(rest.get(name, 0) / amount < 1 for name, amount in of_step.items()):
+            return
+        rest = {name: left for name, amount in rest.items() if (left := amount - of_step.get(name, 0))}
+        yield frozenset(rest.items())
 
 
 def counts_writes(states: Sequence[Sequence[Effect]]) -> set[str]:

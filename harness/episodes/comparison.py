@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import amounts, generated_ids
+from onceproof.harness.episodes import amounts, generated_ids, guarantees
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.effect import LINKS, REPEATED, STATUS, TIME, Effect, is_amount, only_lacks_elements
 from onceproof.harness.episodes.promises import Promises
@@ -18,7 +18,6 @@ from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.episodes.states import States
 
 _ABSENT = ("404", "410")
-_ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
 
 
 class Comparison:
@@ -46,7 +45,8 @@ class Comparison:
             if self._standard.answers_by_id(output):
                 differences += self._compare_responses(length, actual.get(output, []), effects)
             else:
-                differences += map(self._under_guarantee, self._compare_output(output, length, actual.get(output, [])))
+                of_output = self._compare_output(output, length, actual.get(output, []))
+                differences += (self._under_guarantee(difference, length) for difference in of_output)
         if all(difference.is_allowed for difference in differences):
             differences += generated_ids.differences(expected.get(LINKS, []), actual.get(LINKS, []), self._promises)
         return differences
@@ -78,7 +78,7 @@ class Comparison:
         """Classify a difference with effects that the episode should not have at all."""
         difference = Difference(output=output, cls="wrong-aggregate", missing=missing, extra=extra)
         moved = amounts.moves(missing, extra)
-        fit = amounts.fit(moved, [by_output.get(output, []) for by_output in self._expected[: length + 1]])
+        fit = amounts.fit(moved, self._states_of(output, length))
         if any(self._states.is_other(effect, is_explained=fit is not None) for effect in extra):
             return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
         if not missing and any(map(self._states.has_new_words, extra)):  # such as a note on a duplicate
@@ -107,15 +107,12 @@ class Comparison:
     def _is_state(self, output: str) -> bool:
         return output in self._tables or output in self._promises.latest
 
-    def _under_guarantee(self, difference: Difference) -> Difference:
-        allowed = _ALLOWS.get(self._promises.guarantee(difference.output))
-        if difference.happened == allowed:
-            return replace(difference, is_allowed=True)
-        if allowed is None or difference.doubts or difference.happened or difference.cls == "reordered":
-            return difference
-        if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
-            return difference  # a repeat adds records, and does not change their text
-        return difference.in_doubt("guarantee")
+    def _under_guarantee(self, difference: Difference, length: int) -> Difference:
+        states = self._states_of(difference.output, length) if self._is_state(difference.output) else None
+        return guarantees.apply(difference, self._standard, self._promises, states)
+
+    def _states_of(self, output: str, length: int) -> list[list[Effect]]:
+        return [by_output.get(output, []) for by_output in self._expected[: length + 1]]
 
     def _compare_responses(
         self, length: int, responses: Sequence[Effect], effects: Sequence[Effect]
@@ -139,9 +136,9 @@ class Comparison:
         is_gone = status.startswith(_ABSENT) and not wanted_status.startswith(_ABSENT)
         if is_gone or (only_lacks_elements(response, wanted) and self._ends_early(length, effects)):
             steps = self._standard.steps_writing([wanted], length)
-            return self._under_guarantee(replace(lost, happened="dropped", steps=steps))
+            return self._under_guarantee(replace(lost, happened="dropped", steps=steps), length)
         if status == wanted_status or wanted_status.startswith(_ABSENT):
-            return self._under_guarantee(self._changed(response.output, (wanted,), (response,), length))
+            return self._under_guarantee(self._changed(response.output, (wanted,), (response,), length), length)
         return replace(lost, cls="corrupted").in_doubt("unread")
 
     def _ends_early(self, length: int, effects: Sequence[Effect]) -> bool:

@@ -24,6 +24,7 @@ Doubt = Literal[  # of several, a reason names the first
     "question",
     "varies",
     "ends-otherwise",
+    "amounts-of-ending",
     "differs",
     "unanswered",
     "retry-refused",

@@ -126,6 +126,8 @@ class Doubts:
 
     def _may_explain(self, end: End, copy: Copy, difference: Difference) -> bool:
         """Return whether an episode may have gone as a history did, which differs on the same output."""
+        if difference.is_repeat:
+            return comparable(difference.extra) <= comparable(end.effects)
         if not end.is_answered_as(self._standard.statuses):
             return True  # its API has refused that order, so nothing shows what its consumers would do
         usual = comparable(self._standard.beginnings[copy.length])
@@ -139,7 +141,7 @@ class Doubts:
         if difference.extra and all(effect.output != difference.output for effect in new):
             return False
         actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
-        signs = {effect.without_amounts() for effect in new - usual.keys()}
+        signs = {effect.without_amounts() for effect in new} - {effect.without_amounts() for effect in usual}
         return not signs or any(effect.without_amounts() in signs for effect in actual)
 
 

@@ -10,6 +10,7 @@
 
 Those are seconds in which no output changes. A row does not hold work if it only waits for a consumer, as an order does
 that is `PENDING` until its payment is reported. A history in which the consumers get no record shows such rows.
+If the user promises that the program `always_finishes`, nothing may come after those seconds.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -80,6 +81,7 @@ class Finality:
         visible = (reached - self._tables).union(standard.responses)
         self._hides_work = promises.hides_work or not promises.waives_only_fields_of(visible)
         behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
+        self._unowned = [row for row in effects.shared if row.output in standard.emptied]
         self._retried_until: dict[tuple[str, int], int] = {}
         for episode in effects.of_episodes.keys() - behind:
             for record, partition, offset in self._retries(episode):
@@ -89,35 +91,30 @@ class Finality:
     def add(self, copy: Copy, differences: Sequence[Difference]) -> list[Difference]:
         """Return the differences of an episode, each with its patience, and with a doubt if it is not final."""
         holders = list(self._holders(copy, differences))
-        is_held, wanted = self._is_held(copy, holders)
-        if holders and not is_held:
+        is_waiting, wanted = self._only_wait(copy, holders)
+        if is_waiting:
             differences = [self._as_stuck(copy, difference) for difference in differences]
+        is_held = holders and not (is_waiting or self._promises.always_finishes)
         held_steps = self._standard.steps_about(holders) if is_held else set()
+        differences = [replace(other, histories=other.histories | wanted) for other in differences]
         patience_s = HELD_S if holders else self._patience_s({difference.output for difference in differences})
-        return [self._final(copy, difference, held_steps, wanted, patience_s) for difference in differences]
+        return [self._final(copy, difference, held_steps, patience_s) for difference in differences]
 
     def add_to_total(self, total: SharedDifference) -> SharedDifference:
         """Return the difference of a total with its patience."""
         return _with_patience(total, SURPLUS_S if total.went_too_far else self._patience_s({total.output}))
 
-    def _final(
-        self,
-        copy: Copy,
-        difference: Difference,
-        held_steps: Collection[int],
-        wanted: Iterable[History],
-        patience_s: float,
-    ) -> Difference:
+    def _final(self, copy: Copy, difference: Difference, held_steps: Collection[int], patience_s: float) -> Difference:
         if difference.cls == "duplicate":  # nothing that comes later can undo it
             return _with_patience(difference, SURPLUS_S)
         if copy.episode in self._unprocessed:
             difference = difference.in_doubt("not-processed")
         if difference.is_about(held_steps) and (self._promises.may_compensate or not difference.is_repeat):
-            difference = difference.in_doubt("may-come", wanted)
+            difference = difference.in_doubt("may-come")
         stored = {effect.output for effect in self._effects.of_episodes.get(copy.episode, ())} & self._effects.tables
         may_hold = self._promises.hides_work or bool(stored - {difference.output, *self._standard.responses})
         is_passed = not self._passing.may_be_on_its_way(copy, difference) or self._has_later_effects(copy, difference)
-        if may_hold and not is_passed:
+        if may_hold and not (is_passed or self._promises.always_finishes):
             difference = difference.in_doubt("may-come")
         return _with_patience(difference, SURPLUS_S if difference.is_repeat else patience_s)
 
@@ -133,6 +130,7 @@ class Finality:
                 yield from difference.extra
             elif lacks_records and difference.output in self._effects.tables:
                 yield from filter(self._states.is_new_combination, self._standard.stored(difference.extra))
+        yield from self._unowned if lacks_records else ()  # rows of an outbox that lead to no episode
         usual = self._standard.beginnings[copy.length]
         effects = self._effects.of_episodes.get(copy.episode, ())
         for row in (effect for effect in effects if self._promises.waives(effect.output) and effect not in usual):
@@ -152,24 +150,28 @@ class Finality:
             if self._promises.is_for_retries(effect.output, self._standard.outputs):
                 yield effect, partition, offset
 
-    def _is_held(self, copy: Copy, holders: Sequence[Effect]) -> tuple[bool, set[History]]:
-        """Return whether some effects may hold work, and which histories are not measured that would decide it."""
-        is_consumed = self._standard.statuses and self._promises.may_compensate and not self._promises.endings
+    def _only_wait(self, copy: Copy, holders: Sequence[Effect]) -> tuple[bool, set[History]]:
+        """Return whether some rows only wait for consumers, and the histories that are yet to show it.
+
+        A program with other endings may give up on them later, unless it `always_finishes`.
+        """
+        may_give_up = self._promises.endings and not self._promises.always_finishes
+        is_consumed = self._standard.statuses and self._promises.may_compensate and not may_give_up
         if not (holders and is_consumed and all(holder.output in self._effects.tables for holder in holders)):
-            return bool(holders), set()
+            return False, set()
         hurried = histories.hurried(copy.length)
         ends = [end for end in map(self._standard.end_of, hurried) if end is not None]
         if len(ends) < len(hurried):
-            return True, hurried
-        actual = comparable(self._effects.of_episodes[copy.episode])
+            return False, hurried
+        actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
         waiting = set()
         for end in ends:
             withheld = comparable(end.withheld)
             earlier = comparable(self._standard.beginnings[end.history.awaited])
             records = {effect for effect in withheld - earlier if effect.output not in self._effects.tables}
-            if records and records <= actual.keys():
+            if records and (records <= actual.keys() or self._promises.always_finishes):
                 waiting.update(withheld)
-        return not waiting.issuperset(comparable(holders)), set()
+        return waiting.issuperset(comparable(holders)), set()
 
     def _as_stuck(self, copy: Copy, difference: Difference) -> Difference:
         """A row that waits for a record which its consumer has passed is no other ending."""

@@ -7,16 +7,15 @@
     reports a failure        the same for that call, if the user has listed this response in `endings`
 
 Kafka writes several records atomically only in a transaction. So a call that is not acknowledged, and only adds records
-to one at-least-once topic, may have any of them. An episode that has a value of the user's `endings` has ended in
-another allowed way, as far as the steps with those ids go.
+to one at-least-once topic, may have any of them. The user's `endings` are allowed ends too.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from http import HTTPStatus
 
-from onceproof.harness.episodes import histories
+from onceproof.harness.episodes import endings, histories
 from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
@@ -27,11 +26,14 @@ from onceproof.harness.episodes.standard import Standard
 
 @dataclass(frozen=True, kw_only=True)
 class Match:
-    """How an episode differs from the nearest of its allowed ends, and how many of its steps may have taken effect."""
+    """How an episode differs from the nearest of its allowed ends, and how many of its steps may have taken effect.
+
+    `ending` has the effects that show another ending which the user allows.
+    """
 
     differences: Sequence[Difference]
     lengths: tuple[int, ...]
-    has_other_ending: bool = False
+    ending: frozenset[Effect] = frozenset()
 
 
 class Matcher:
@@ -49,12 +51,9 @@ class Matcher:
         if copy.ending:
             match = self._with_or_without_last_call(copy, effects, match.differences)
         differences = self._without_failed_calls(copy, effects, match.differences)
-        marked = [effect for difference in differences for effect in self._marks_of_endings(difference)]
-        if not marked:
-            return replace(match, differences=differences)
-        steps = self._standard.steps_about(marked)
-        left = [part for difference in differences for part in self._left_by_ending(difference, steps)]
-        return replace(match, differences=left, has_other_ending=True)
+        if marked := endings.marks(differences, self._standard, self._promises):
+            differences = list(endings.unexplained(differences, marked, self._standard, self._promises))
+        return replace(match, differences=differences, ending=frozenset(map(Effect.without_amounts, marked)))
 
     def _with_or_without_last_call(
         self, copy: Copy, effects: Sequence[Effect], with_last: Sequence[Difference]
@@ -147,23 +146,8 @@ class Matcher:
         end = self._standard.end_of(without_failed)
         if end is not None and self._lasting(end.effects) == self._lasting(effects):
             return []
-        wanted = [without_failed] if end is None else []
+        wanted = [without_failed] if end is None and without_failed.steps else []
         return [*left, *(report.in_doubt("other-response", wanted) for report in reports)]
-
-    def _marks_of_endings(self, difference: Difference) -> Iterator[Effect]:
-        if difference.cls in ("duplicate", "phantom", "reordered") or difference.output in self._standard.responses:
-            return
-        for expected, actual in difference.pairs():
-            if actual is not None and self._promises.marks_ending(expected, actual):
-                yield actual
-
-    def _left_by_ending(self, difference: Difference, steps: Collection[int]) -> Iterator[Difference]:
-        """Yield what an allowed ending of some steps does not explain: duplicates, also of what only it writes."""
-        twice = tuple(effect for effect, count in Counter(difference.extra).items() if count > 1)
-        if difference.cls == "duplicate" or difference.is_allowed or not difference.is_about(steps):
-            yield difference
-        elif twice and self._promises.guarantee(difference.output) != "at-least-once":
-            yield Difference(output=difference.output, cls="duplicate", extra=twice).in_doubt("differs")
 
     def _written_by(self, step: int) -> Counter[Effect]:
         return Counter(filter(self._is_compared, self._standard.added_by(step)))

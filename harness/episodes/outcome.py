@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from onceproof.harness.episodes import finality, orphans, shared
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes import endings, finality, orphans, shared
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, joined
 from onceproof.harness.episodes.doubts import Doubts
@@ -85,6 +86,8 @@ def of_run(
     effects = orphans.adopted(standard, copies, effects)
     compared = [copy for copy in copies if suspects is None or copy.episode in suspects]
     matches = dict(_matches(standard, promises, compared, effects))
+    if not promises.has_invariants:
+        _compare_endings(standard, matches, effects)
     matched = [(copy, difference) for copy in compared for difference in matches[copy.episode].differences]
     deleted = [
         effect
@@ -101,7 +104,7 @@ def of_run(
         if wrong := [difference for difference in differences if not difference.is_allowed]:
             wrong = final.add(copy, list(doubts.add(copy, wrong)))
         damages += [(copy, difference) for difference in (*joined(wrong), *joined(allowed))]
-    other_endings = sum(match.has_other_ending for match in matches.values())
+    other_endings = sum(bool(match.ending) for match in matches.values())
     totals = []
     if not (standard.is_late or (other_endings and promises.has_invariants)):  # or nothing says where they should be
         lengths = Counter(
@@ -132,6 +135,15 @@ def _matches(
             hidden = unseen.differences(copy, own, lengths=match.lengths)
             match = replace(match, differences=[*match.differences, *hidden])
         yield copy.episode, match
+
+
+def _compare_endings(standard: Standard, matches: dict[int, Match], effects: Effects) -> None:
+    """Add to the matches how the episodes with one allowed ending differ from each other."""
+    alike = grouped(((match.ending, match.lengths), episode) for episode, match in matches.items() if match.ending)
+    for episodes in alike.values():
+        of_episodes = {episode: effects.of_episodes[episode] for episode in episodes}
+        for episode, difference in endings.disagreeing(of_episodes, standard):
+            matches[episode] = replace(matches[episode], differences=[*matches[episode].differences, difference])
 
 
 def _open_episodes(

@@ -35,6 +35,7 @@ class Promises:
     waivers: Collection[str] = ()
     questions: Collection[str] = ()
     independent: bool = False
+    always_finishes: bool = False
     hides_work: bool = False
     may_compensate: bool = False
     downstream: Collection[str] = ()
@@ -106,6 +107,7 @@ def of_scenario(scenario: Scenario) -> Promises:
         waivers=[*scenario.effects.waive, *(name for name, output in outputs if output.internal)],
         questions=scenario.effects.questions,
         independent=scenario.episodes.independent,
+        always_finishes=scenario.episodes.always_finishes,
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
         may_compensate=bool(readers),
         downstream=_downstream_outputs(scenario),

@@ -38,8 +38,8 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
     "may-come": Reason(
         kind="stalled",
         code="effects-may-come",
-        says=f"the program may still hold the work for them; {_LATER}; if it never does, state in "
-        "[episodes.invariants] what must hold at the end, such as that no order is still pending",
+        says=f"the program may still hold the work for them; {_LATER}; if it must be done by "
+        "now, set always_finishes = true in [episodes]",
     ),
     "ends-otherwise": Reason(
         kind="indeterminate",
@@ -47,6 +47,12 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
         says=f"the samples never end so, but a correct program may after a fault; {_LATER}; if the difference is "
         "intended, add {waivers} to [effects.waive]; if it is another ending that you allow, list its value in "
         "[episodes.endings], and state what must still hold in [episodes.invariants]",
+    ),
+    "amounts-of-ending": Reason(
+        kind="indeterminate",
+        code="other-ending",
+        says="their ending is allowed, but nothing says that its amounts are right, and they are new or differ among "
+        "such episodes; state in [episodes.invariants] what they must be",
     ),
     "unread": Reason(kind="indeterminate", code="read-failed", says="the program has not answered a read at rest"),
     "unanswered": Reason(

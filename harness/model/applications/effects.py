@@ -50,6 +50,9 @@ class EpisodesSpec(Extended):
     - `independent`: whether you promise that the effects of an episode depend neither on other episodes, nor on
       chance, nor on batching. A difference without any fault is then `invalid` instead of `unknown`, and a finding
       needs no control run.
+    - `always_finishes`: whether you promise that each episode has the standard's effects or one of your `endings` once
+      the outputs have not changed for 65 s, or for the quiet time of `[done]`. What is missing then is a finding, also
+      beside a row that may hold the work, as in an outbox or a pending order. Without this key, that is `unknown`.
     - `settle_s`: for how many seconds the outputs must stay unchanged before the effects of the standard episode count
       as complete. Raise it if a relay or a timer writes them late.
     - `fresh_timestamps`: whether each record gets the time at which it is sent as its Kafka timestamp. By default all
@@ -57,7 +60,7 @@ class EpisodesSpec(Extended):
       records differently, as a scheduler does that takes them for a replay.
     - `endings`: the other ways in which an episode may end after a fault, as a saga does that compensates. Each key is
       a field, and has the values that mark such an ending, as in `"orders.status" = ["CANCELLED"]`. A `*` stands for
-      any text. Of such an episode only duplicates are found, so state `invariants` too.
+      any text. Little else is known of such an episode, so state `invariants` too.
     - `invariants`: Spark SQL queries by name, each of which must return no row when the application is at rest. Each
       table and topic is a view, in whose name any character but a letter or a digit becomes `_`.
     - `first_id`: the number from which the new ids count. By default it differs in each run. Set it to the `first_id`
@@ -66,6 +69,7 @@ class EpisodesSpec(Extended):
 
     without_effect: Annotated[tuple[Annotated[int, Field(ge=1)], ...], Field(strict=False, max_length=1_000)] = ()
     independent: bool = False
+    always_finishes: bool = False
     settle_s: Annotated[float, Field(ge=0.1, le=600)] = 1.0
     fresh_timestamps: bool = False
     first_id: Annotated[int, Field(ge=FIRST_ID_MIN, le=FIRST_ID_MAX)] | None = None
@@ -73,7 +77,7 @@ class EpisodesSpec(Extended):
         default={}, max_length=50
     )
     invariants: dict[_Line, Annotated[str, Field(min_length=1, max_length=20_000)]] = Field(default={}, max_length=50)
-    _later_keys = ("endings", "invariants", "fresh_timestamps")
+    _later_keys = ("endings", "invariants", "fresh_timestamps", "always_finishes")
 
 
 def is_waived(waivers: Iterable[str], output: str, field: str = "") -> bool:

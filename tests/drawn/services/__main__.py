@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+from functools import partial
 
 from tests.drawn.services import drawing, report, trials
 
@@ -11,12 +12,14 @@ def main():
     parser.add_argument("--seed", type=int, default=1, help="the seed of the draw")
     parser.add_argument("--count", type=int, default=2000, help="how many services are drawn")
     parser.add_argument("--show", type=int, metavar="SEED", help="explain the one service with this seed")
+    parser.add_argument("--no-promise", action="store_true", help="let no description say that it always_finishes")
     options = parser.parse_args()
+    run = partial(trials.run, promises_to_finish=not options.no_promise)
     if options.show is not None:
-        trial = trials.run(options.show)
+        trial = run(options.show)
         _write(report.explanation(trial))
         return int(trial.is_misjudged)
-    judged = [trials.run(seed) for seed in drawing.seeds(options.seed, options.count)]
+    judged = [run(seed) for seed in drawing.seeds(options.seed, options.count)]
     _write(report.summary(judged))
     return int(not report.meets_targets(judged))
 

@@ -20,6 +20,7 @@ class Description:
         self._programs = {}
         self._outputs = {}
         self._waivers = {}
+        self.has_long_lease = False
         self._episodes = {}
 
     def add_record(self, topic, key, value):
@@ -65,8 +66,9 @@ class Description:
     def allow_ending(self, field, *values):
         self._episodes.setdefault("endings", {})[field] = list(values)
 
-    def as_mapping(self):
-        """Return what its TOML file would have."""
+    def as_mapping(self, *, promises_to_finish=True):
+        """Return what its TOML file would have. The owner of a service without long leases may promise more."""
+        finishes = {"always_finishes": True} if promises_to_finish and not self.has_long_lease else {}
         return {
             "name": "drawn",
             "about": "A drawn service.",
@@ -74,7 +76,7 @@ class Description:
             "workload": {"database": "postgresql"},
             "inputs": {step.source: self._input(step.source) for step in self.steps},
             "outputs": self._outputs,
-            "episodes": self._episodes,
+            "episodes": self._episodes | finishes,
             "effects": {"waive": self._waivers},
         }
 

@@ -29,9 +29,10 @@ class Judgement:
     lines: list[str]
 
 
-def judge(world):
+def judge(world, *, promises_to_finish):
     """Measure the standard in a new world, send its load, and return the judgement."""
-    described = scenario.parse(world.service.description.as_mapping(), where="drawn.toml")
+    tables = world.service.description.as_mapping(promises_to_finish=promises_to_finish)
+    described = scenario.parse(tables, where="drawn.toml")
     promised = promises.of_scenario(described)
     load = _load(world, promised)
     standard, outcome = load.judge(promised)
@@ -40,8 +41,8 @@ def judge(world):
         calm_world = World(world.service, is_calm=True)
         of_control, control = _load(calm_world, promised, outcome.histories).judge(promised)
         _, outcome = load.judge(promised, of_control.ends)
-        tables = [output.name for output in load.last if output.is_table]
-        varying = varying_outputs(standard, of_control, control, promised, tables)
+        with_rows = [output.name for output in load.last if output.is_table]
+        varying = varying_outputs(standard, of_control, control, promised, with_rows)
         blame = Blame(outcome, standard, promised, varying=varying)
 
     def line(subject, difference):

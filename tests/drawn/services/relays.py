@@ -44,6 +44,7 @@ def draw_outbox(dice, names):
 
 def describe_outbox(design, description, program):
     """A table that is empty at rest is not drafted."""
+    description.has_long_lease = design.lease_s > 60
     if design.marks:
         description.add_table(program, design.table)
     if design.attempts and design.waives_attempts:

@@ -46,10 +46,10 @@ class Trial:
         return self.judgement.findings.difference(self.damage)
 
 
-def run(seed):
+def run(seed, *, promises_to_finish=True):
     service = drawing.draw(seed)
     world = World(service)
-    judgement = judging.judge(world)
+    judgement = judging.judge(world, promises_to_finish=promises_to_finish)
     damage = truth.damage(world)
     assert service.mistake or not damage, f"the correct service {seed} is damaged, so the simulator is wrong: {damage}"
     return Trial(service=service, judgement=judgement, damage=damage, struck=dict(world.scheduler.struck))

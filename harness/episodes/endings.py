@@ -1,0 +1,72 @@
+"""The other endings that the user allows, such as that of a saga which compensates after a time-out.
+
+[episodes.endings]
+"orders.status" = ["CANCELLED"]
+
+An ending covers the steps with its ids, from the first one that writes its row. It explains no duplicate. Unless
+invariants check the amounts, each must also be one that the standard has or 0, and the same in all such episodes.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import Effect, field_of
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.standard import Standard
+
+
+def marks(differences: Sequence[Difference], standard: Standard, promises: Promises) -> list[Effect]:
+    """Return the effects of an episode that have the value of an allowed ending, where the standard has another."""
+    return [
+        actual
+        for difference in differences
+        if difference.cls in ("corrupted", "wrong-aggregate") and difference.output not in standard.responses
+        for expected, actual in difference.pairs()
+        if actual is not None and promises.marks_ending(expected, actual)
+    ]
+
+
+def unexplained(
+    differences: Sequence[Difference], marked: Sequence[Effect], standard: Standard, promises: Promises
+) -> Iterator[Difference]:
+    """Yield what is left of the differences of an episode whose `marked` effects show an allowed ending."""
+    steps = standard.steps_about(marked)
+    rows = {effect[:2] for effect in marked}
+    writing = (step for step in range(standard.steps) if any(own[:2] in rows for own in standard.added_by(step)))
+    earlier = standard.stored(standard.beginnings[next(writing, 0)])
+    for difference in differences:
+        twice = tuple(effect for effect, count in Counter(difference.extra).items() if count > 1)
+        was_there = any(
+            own == lost or (own.key and own[:2] == lost[:2]) for lost in difference.missing for own in earlier
+        )
+        is_earlier_loss = difference.cls == "lost" and was_there and not difference.extra
+        if difference.cls == "duplicate" or difference.is_allowed or is_earlier_loss or not difference.is_about(steps):
+            yield difference
+        elif twice and promises.guarantee(difference.output) != "at-least-once":
+            yield Difference(output=difference.output, cls="duplicate", extra=twice).in_doubt("differs")
+        elif not promises.has_invariants and any(_has_new_amount(effect, standard) for effect in difference.extra):
+            yield difference.in_doubt("amounts-of-ending")
+
+
+def disagreeing(effects: Mapping[int, Sequence[Effect]], standard: Standard) -> Iterator[tuple[int, Difference]]:
+    """Yield the rows whose amounts differ among some episodes, which have the same length and the same ending."""
+    kinds = defaultdict[Effect, set[Effect]](set)
+    for of_episode in effects.values():
+        for row in (effect for effect in standard.stored(of_episode) if effect.key):
+            kinds[row.without_amounts()].add(row)
+    for episode, of_episode in effects.items():
+        for row in standard.stored(of_episode):
+            if others := sorted(kinds.get(row.without_amounts(), set()).difference(of_episode)):
+                difference = Difference(output=row.output, cls="wrong-aggregate", missing=(others[0],), extra=(row,))
+                yield episode, difference.in_doubt("amounts-of-ending")
+
+
+def _has_new_amount(effect: Effect, standard: Standard) -> bool:
+    """A record or a row of a kind that only the ending writes may have any amount."""
+    if all(effect.without_amounts() != known.without_amounts() for known in standard.known):
+        return False
+    return any(
+        amount and effect.cells[path] not in standard.values[effect.output, field_of(path)]
+        for path, amount in effect.amounts.items()
+    )
