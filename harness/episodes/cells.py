@@ -87,7 +87,7 @@ class Flattener:
         if isinstance(value, bytes):
             value = text_of_bytes(value)
         if isinstance(value, str):
-            value = nested_json(value) or self._decoded(value) or value
+            value = nested_json(value) or json_in_base64(value) or value
         if isinstance(value, dict | list) and self._is_time_in_parts(value):
             parts.cells[path] = TIME
         elif value and isinstance(value, dict):
@@ -103,11 +103,6 @@ class Flattener:
             parts.cells[path] = text
             while traces.ids:
                 parts.ids.append((field_of(path), traces.ids.pop()))
-
-    def _decoded(self, text: str) -> Any:
-        """Return the JSON that a text has in Base64, unless that would show what a secret holds."""
-        document = json_in_base64(text)
-        return document if document and not self._masking.has_secret(text) else None
 
     def _is_time_in_parts(self, value: dict[str, Any] | list[Any]) -> bool:
         """Return whether it is the time of the run as Jackson or Protobuf write it: [2027, 1, 2, …], or two numbers."""

@@ -10,8 +10,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from onceproof.harness.base.redaction import HIDDEN
-from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.effect import CLOSES, GENERATED_ID, OPENS, TIME, is_amount, unmarked
 from onceproof.harness.episodes.fields import list_fields
 from onceproof.harness.episodes.renaming import TOKEN_DIGITS, Renaming
@@ -67,16 +65,9 @@ class Masking:
         self._given = {_plain(found[0]) for found in (*given, *earlier)}
         self._given_times = {_seconds(found[0]) for found in given}
         self._renamed = {_plain(value) for value in renaming.values}
-        self._secrets = requests.secrets(renaming.steps)
-
-    def has_secret(self, text: str) -> bool:
-        """Return whether a text has a secret of the samples."""
-        return any(secret in text for secret in self._secrets)
 
     def mask(self, text: str, traces: Traces) -> str:
         """Return a text as an effect has it, and note in `traces` what was replaced."""
-        for secret in self._secrets:
-            text = text.replace(secret, HIDDEN)
         if len(text) < TOKEN_DIGITS:
             return text
         if is_amount(text):  # nine of its digits may equal a token by chance

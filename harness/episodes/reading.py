@@ -32,6 +32,7 @@ from onceproof.harness.episodes.links import Column, Items
 from onceproof.harness.episodes.masking import Masking
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.record.written import Written
 
 _CODE = re.compile(r"[\w/#-]{8,}", re.ASCII)
@@ -63,6 +64,7 @@ class EffectReader:
         self._latest = promises.latest
         self._common: set[Column] | None = None
         self._unnumbered: set[Column] = set()
+        self._secrecy = Secrecy(renaming.steps)
         self._masking = Masking(renaming, began_s, (str(item) for output in before for item in output.items))
         self._shared_keys = {(name, item.key) for name, item in self._keyed(before, self._items(before, 0))}
         self._codes: set[Column] = set()
@@ -129,7 +131,8 @@ class EffectReader:
         found = {}
         for output in outputs:
             flattener = Flattener(output.name, self._masking, self.promises.waivers)
-            items = [flattener.item(content, _key_fields(output)) for content in with_bytes(output)]
+            contents = map(self._secrecy.hide, with_bytes(output))
+            items = [flattener.item(content, _key_fields(output)) for content in contents]
             for item, place in zip(items, output.places, strict=False):
                 item.place = place
             for item, episode in zip(items, map(self.renaming.episode_of, output.marks), strict=False):

@@ -28,7 +28,6 @@ _PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
 _VERSION = re.compile(r"v[0-9.]+(?:(?:alpha|beta)[0-9]*)?")
 _ID_SEGMENT = re.compile(rf"(?!{_VERSION.pattern}$).*[0-9@].*")
 _NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
-_SECRET_MIN = 4  # a shorter text occurs by chance
 _FORM = "application/x-www-form-urlencoded"
 Responses = Mapping[tuple[str, int], Any]  # the `headers` and the `body` of each, by its input and its position
 
@@ -63,11 +62,10 @@ def is_form(request: Request) -> bool:
 
 
 def secrets(steps: Sequence[Step]) -> list[str]:
-    """Return the secrets that some steps send, the longest first. A program may keep a token without its `Bearer`."""
+    """Return the secrets that some steps send."""
     samples = (step.call.sample for step in steps if step.call and isinstance(step.call.sample, Request))
     values = variables_in(*(f"{request} {request.headers}" for request in samples))
-    words = {word for value in values for word in (value, value.rpartition(" ")[2], unquote(value))}
-    return sorted((word for word in words if len(word) >= _SECRET_MIN), key=len, reverse=True)
+    return sorted(set(values) - {""})
 
 
 def name_of_read(step: Step, renaming: Renaming | None) -> tuple[str, bool]:
