@@ -4,7 +4,7 @@
 
 A text may refer to the response to an earlier request of its file, as `{{1.body.id}}` and `{{1.headers.location}}` do,
 to that of an earlier input, as `{{stock-api.1.body.id}}` does, or to a secret, as `{env:TOKEN}` does. Such a text is
-never renamed.
+never renamed. What a response puts into a request stays text, also if it looks like a placeholder.
 """
 
 import re
@@ -16,7 +16,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 from onceproof.harness.codecs.encoders import json_text
 from onceproof.harness.episodes.fields import Call, Step
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.model.stores.databases import variables_in
+from onceproof.harness.model.stores.databases import address, variables_in
 
 INPUT_NAME = r"[A-Za-z][\w-]*"
 REFERENCE = re.compile(
@@ -25,6 +25,8 @@ REFERENCE = re.compile(
 )
 READING_METHODS = ("GET", "HEAD")
 _PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
+_VARIABLE = re.compile(r"(\{env:\w+\})")
+_OPENING, _ESCAPED_OPENING = "{env:", "{env::"
 _VERSION = re.compile(r"v[0-9.]+(?:(?:alpha|beta)[0-9]*)?")
 _ID_SEGMENT = re.compile(rf"(?!{_VERSION.pattern}$).*[0-9@].*")
 _NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
@@ -66,6 +68,11 @@ def secrets(steps: Sequence[Step]) -> list[str]:
     samples = (step.call.sample for step in steps if step.call and isinstance(step.call.sample, Request))
     values = variables_in(*(f"{request} {request.headers}" for request in samples))
     return sorted(set(values) - {""})
+
+
+def with_secrets(text: str) -> str:
+    """Return a text of a request that `of_record` has made, as it is sent. Raises BadInput if a variable is not set."""
+    return _OPENING.join(map(address, text.split(_ESCAPED_OPENING)))
 
 
 def name_of_read(step: Step, renaming: Renaming | None) -> tuple[str, bool]:
@@ -180,8 +187,20 @@ def _filled(content: Any, look_up: Callable[[re.Match[str]], Any]) -> Any:
     if not isinstance(content, str):
         return content
     if whole := REFERENCE.fullmatch(content):
-        return look_up(whole)
-    return REFERENCE.sub(lambda found: str(look_up(found)), content)
+        return _escaped(look_up(whole))
+    pieces = _VARIABLE.split(content)
+    for index in range(0, len(pieces), 2):
+        pieces[index] = _escaped(REFERENCE.sub(lambda found: str(look_up(found)), pieces[index]))
+    return "".join(pieces)
+
+
+def _escaped(content: Any) -> Any:
+    """Return a part of a response in which `with_secrets` finds no variable."""
+    if isinstance(content, Mapping):
+        return {_escaped(name): _escaped(member) for name, member in content.items()}
+    if isinstance(content, list):
+        return list(map(_escaped, content))
+    return content.replace(_OPENING, _ESCAPED_OPENING) if isinstance(content, str) else content
 
 
 def _look_up(reference: re.Match[str], response: Any) -> Any:

@@ -4,6 +4,8 @@
 429                                          throttled
 408, 5xx, a time-out, a broken connection    unknown
 any other status                             rejected
+
+An interim response, such as 103, says nothing: the one after it counts.
 """
 
 import http.client
@@ -13,6 +15,7 @@ import time
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import quote
@@ -23,7 +26,6 @@ from onceproof.harness.context import web_addresses
 from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.fields import Step, nested_json
 from onceproof.harness.episodes.requests import Request
-from onceproof.harness.model.stores.databases import address
 from onceproof.workloads.episodes.caller import Reply
 
 TIMEOUT_S = 10.0
@@ -31,6 +33,22 @@ _CONNECT_S = 2.0
 _CHUNK_BYTES = 65_536
 _BODY_BYTES_MAX = 50_000_000
 _IN_A_URL = "%/?&=@:,;+*!$'()[]"
+
+
+class _FinalResponse(http.client.HTTPResponse):
+    """The first response that is no interim one. Python skips only 100, and takes 102 or 103 for the last word."""
+
+    def __init__(self, sock: socket.socket, *, method: str, deadline: float) -> None:
+        super().__init__(sock, method=method)
+        self._deadline = deadline
+
+    def begin(self) -> None:
+        super().begin()
+        while self.status < http.HTTPStatus.OK and self.status != http.HTTPStatus.SWITCHING_PROTOCOLS:
+            if time.monotonic() > self._deadline:
+                raise TimeoutError
+            self.headers = None  # type: ignore[assignment]  # so that `begin` reads on
+            super().begin()
 
 
 class HttpCallee:
@@ -61,6 +79,7 @@ class HttpCallee:
     def _exchange(self, connection: http.client.HTTPConnection, request: Request, hang_up_s: float | None) -> Reply:
         connection.sock.settimeout(self._timeout_s)
         deadline = time.monotonic() + self._timeout_s
+        connection.response_class = partial(_FinalResponse, deadline=deadline)  # type: ignore[assignment]
         try:
             connection.request(request.method, _target(request), _body(request), _headers(request))
             if hang_up_s is not None:
@@ -78,30 +97,30 @@ class HttpCallee:
 
 
 def _target(request: Request) -> str:
-    return quote(address(request.path), safe=_IN_A_URL)
+    return quote(requests.with_secrets(request.path), safe=_IN_A_URL)
 
 
 def _headers(request: Request) -> dict[str, bytes]:
     usual = {"accept": "application/json, */*", "connection": "close"}
     if isinstance(request.body, dict | list):
         usual["content-type"] = "application/json"
-    return {name: address(text).encode() for name, text in (usual | dict(request.headers)).items()}
+    return {name: requests.with_secrets(text).encode() for name, text in (usual | dict(request.headers)).items()}
 
 
 def _body(request: Request) -> bytes | None:
     if request.body is None:
         return None
     if isinstance(request.body, str):
-        return address(request.body).encode()
+        return requests.with_secrets(request.body).encode()
     return json_text(_with_secrets(request.body)).encode()
 
 
 def _with_secrets(content: Any) -> Any:
     if isinstance(content, Mapping):
-        return {name: _with_secrets(member) for name, member in content.items()}
+        return {requests.with_secrets(name): _with_secrets(member) for name, member in content.items()}
     if isinstance(content, list):
         return list(map(_with_secrets, content))
-    return address(content) if isinstance(content, str) else content
+    return requests.with_secrets(content) if isinstance(content, str) else content
 
 
 def _read_body(response: http.client.HTTPResponse, deadline: float) -> bytes:
@@ -138,6 +157,8 @@ def _reply(response: http.client.HTTPResponse, data: bytes) -> Reply:
 def _outcome(status: int) -> Literal["answered", "rejected", "throttled", "unknown"]:
     if status == http.HTTPStatus.TOO_MANY_REQUESTS:
         return "throttled"
+    if status < http.HTTPStatus.OK:  # it has switched to a protocol that is not spoken here
+        return "unknown"
     if status == http.HTTPStatus.REQUEST_TIMEOUT or status >= http.HTTPStatus.INTERNAL_SERVER_ERROR:
         return "unknown"
     return "rejected" if status >= http.HTTPStatus.BAD_REQUEST else "answered"
