@@ -16,15 +16,15 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import unquote_plus
 
-from onceproof.harness.base import secret_parts
+from onceproof.harness.base import secret_forms, secret_parts
 from onceproof.harness.base.secret_parts import HIDDEN as HIDDEN
 from onceproof.harness.base.secret_parts import Hide
 
 _LIST = Path(__file__).with_name("harmless-settings.txt")
-_SHORT = 4  # a shorter value is replaced only where it is a whole word
+_SHORT = 4  # a shorter word of a secret is no secret by itself
 _LINE = 8  # a line of a value, such as one of a key in PEM format, is replaced from this length on
 # username="me" password="hush" of a JAAS configuration, and user:hush@ of an address
-_PARTS = re.compile(r"""=\s*"([^"]+)"|=\s*'([^']+)'|=\s*([^\s;,"']+)|://[^/\s:@]*:([^/\s@]+)@""")
+_PARTS = re.compile(r"""=\s*"([^"]+)"|=\s*'([^']+)'|=\s*((?!true|false)[^\s;,"']{4,})|://[^/\s:@]*:([^/\s@]+)@""")
 # A parser that fails quotes the word at which it stopped, so each word of these settings is hidden by itself.
 _PARSED = ("jaas.config", "oauthbearer.config")
 _WORD = re.compile(r"\w{3,}")
@@ -90,8 +90,8 @@ def secrets_in(data: object) -> list[str]:
 class Redaction:
     """Replaces the hidden values of some settings in texts, such as messages of a client that quote them.
 
-    A value is also replaced where it is written with escapes, and so are its lines, the values inside it, and the
-    words of a JAAS configuration. `secrets` are further values, which have no names.
+    A value is replaced in each of its `secret_forms`, and so are its lines, the values inside it, and the words of a
+    JAAS configuration. `secrets` are further values, which have no names.
     """
 
     def __init__(self, *settings: Mapping[str, Value], secrets: Iterable[str] = ()) -> None:
@@ -102,18 +102,17 @@ class Redaction:
             if name not in harmless() and not isinstance(value, bool)
         ]
         hidden += [("", each) for each in secrets]
-        values = {part for _, value in hidden for part in _forms(value)}
+        self._forms = {form for _, value in hidden for form in _forms(value)}
         parsed = (_JAAS_SYNTAX.sub(" ", value) for name, value in hidden if name.endswith(_PARSED))
         words = {word for value in parsed for word in _WORD.findall(value)}
         patterns = [_JAAS_REFUSAL] * any(name.endswith("jaas.config") for name, _ in hidden)
-        for each in sorted(values | words, key=lambda value: (-len(value), value)):
-            anywhere = each in values and len(each) >= _SHORT
-            patterns.append(re.escape(each) if anywhere else rf"(?<!\w){re.escape(each)}(?!\w)")
-        self._pattern = re.compile("|".join(patterns)) if patterns else None
+        patterns += [rf"(?<!\w){word}(?!\w)" for word in sorted(words)]
+        self._of_a_parser = re.compile("|".join(patterns)) if patterns else None
 
     def text(self, text: str) -> str:
         """Return a text with each hidden value replaced by `***`."""
-        return self._pattern.sub(HIDDEN, text) if self._pattern else text
+        text = secret_forms.replace(self._forms, lambda _: HIDDEN, text)
+        return self._of_a_parser.sub(HIDDEN, text) if self._of_a_parser else text
 
     def data(self, data: bytes) -> bytes:
         """Return the bytes of a text with each hidden value replaced by `***`; other bytes are not changed."""
@@ -124,6 +123,5 @@ def _forms(value: str) -> Iterator[str]:
     parts = {value, *(part for found in _PARTS.findall(value) for part in found)}
     parts |= {line.strip() for line in value.splitlines() if len(line.strip()) >= _LINE}
     for part in parts - {"", HIDDEN}:
-        yield part
-        yield repr(part)[1:-1]
+        yield from secret_forms.forms(part)
         yield part.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

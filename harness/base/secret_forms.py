@@ -9,7 +9,7 @@ A *distinctive* form cannot occur by chance, so it is found anywhere. Any other 
 import base64
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from urllib.parse import quote, quote_plus, unquote, unquote_plus
 
 from onceproof.harness.base import secret_parts
@@ -23,7 +23,11 @@ _AUTHORIZATION = re.compile(r"(?i)(basic|bearer|token|api-?key|jwt|oauth) +(\S+)
 _COOKIE = re.compile(r"(?:^|; ?)([\w.-]+)=([^;\s]+)")
 _SESSION = re.compile(r"(?i)sess|sid$|auth|jwt|[cx]srf")
 _ESCAPE_OF_A_URL = re.compile(r"%[0-9A-F]{2}")
-_WORD_BEGINS = r"(?:(?<!\w)(?<!\w[-.@])|(?<=\\[nrt])|(?<=%3[AD])|(?<=%2[02]))"
+# A word also begins after an escape, after a colour of a terminal, and after the -p of mysql or the -a of redis-cli.
+_WORD_BEGINS = (
+    r"(?:(?<!\w)(?<!\w[-.@])|(?<=\\[nrt])|(?<=%3[AD])|(?<=%2[02])"
+    r"|(?<=[\[;]\dm)|(?<=[\[;]\d\dm)|(?<=\s-[pa]))"
+)
 _WORD_ENDS = r"(?!\w|[-.]\w)"
 
 
@@ -46,10 +50,18 @@ def is_distinctive(form: str) -> bool:
     return len(form) >= (_LETTERS_MIN if form.isalpha() else _MIXED_MIN)
 
 
-def pattern(secret_forms: Iterable[str]) -> str:
-    """Return a regular expression without groups that finds these forms, the longest first."""
-    ordered = sorted(secret_forms, key=lambda form: (-len(form), form))
-    return "|".join(map(_pattern_of_form, ordered)) or "(?!)"
+def replace(secret_forms: Iterable[str], replacement: Callable[[re.Match[str]], str], text: str) -> str:
+    """Return a text with a replacement for each of these forms. Of two that begin together, the longer one counts."""
+    present = [form for form in secret_forms if form in text]  # speed
+    if not present:
+        return text
+    present.sort(key=lambda form: (-len(form), form))
+    return re.sub("|".join(map(_pattern, present)), replacement, text)
+
+
+def occurs(form: str, text: str) -> bool:
+    """Return whether `replace` would find a form in a text."""
+    return form in text and re.search(_pattern(form), text) is not None
 
 
 def basic_credentials(encoded: str) -> str:
@@ -61,11 +73,11 @@ def basic_credentials(encoded: str) -> str:
     return credentials if ":" in credentials else ""
 
 
-def _pattern_of_form(form: str) -> str:
+def _pattern(form: str) -> str:
     text = re.escape(form)
     if not is_distinctive(form):
-        # Before an @ stands the name of a mail address, unless it is the password of a URL.
-        return rf"{_WORD_BEGINS}{text}{_WORD_ENDS}(?!@\w)|(?<=:){text}(?=@)"
+        # Before an @ stands the name of a mail address, unless it is the password or the token of a URL.
+        return rf"{_WORD_BEGINS}{text}{_WORD_ENDS}(?!@\w)|(?<=[:/]){text}(?=@)"
     return rf"(?<!\d){text}(?!\d)" if is_number(form) else text
 
 

@@ -15,11 +15,13 @@ from typing import Any
 
 HIDDEN = "***"
 Hide = Callable[[str], str]
+JWT = re.compile(r"eyJ[\w-]{5,4000}+\.[\w-]++\.[\w-]*")
 
 # These three see a name in lower case, with a space between its words: `SecretAccessKey` is "secret access key".
 _SECRET_ENDING = re.compile(
     r"(?:pwd|token|credentials?|authorization|jaas config|user info|\b(?:pass|pw|sig|signature)|key pem|keystore key"
-    r"|(?:api|private|pvt|account|shared access|signing|encryption|master|license) ?key|requirepass|masterauth)"
+    r"|(?:api|private|pvt|account|shared access|signing|encryption|master|license|jwt|hmac|service role) ?key"
+    r"|requirepass|masterauth)"
     r"(?: ?(?:base64|b64|pem|json|\d+))?$"
 )
 _SECRET_WORD = re.compile(r"password|passwd|pass ?phrase|secret")
@@ -27,6 +29,16 @@ _ABOUT_A_SECRET = re.compile(
     r"(?:file|path|dir|location|name|arn|type|class|provider|encoding|encryption|\b(?:id|url|uri|endpoint|ms|s|topic))$"
 )
 _RANDOM = re.compile(r"(?=.*\d)(?=.*[A-Za-z])[\w+=-][\w+/=-]{19,}")  # what tells a key from the name of a field
+_RANDOM_PART = re.compile(r"(?:^|[.:])(?=[\w+/-]{0,99}\d)[A-Za-z0-9+/]{20,}")  # as in SG.… and base64:…
+# REDIS_AUTH holds a password, while SSL_CLIENT_AUTH and USE_AUTH choose how to ask for one.
+_AUTH = re.compile(r"(?<!\bclient )(?<!\buse )\bauth$")
+_WAY_OF_AUTH = re.compile(
+    r"(?i)|[01]|yes|no|on|off|true|false|none|any|(?:en|dis)abled?|required?|requested|optional|anonymous|trust|peer"
+    r"|ident|md5|password|plain|login|basic|bearer|digest|token|jwt|oauth2?|oidc|sasl.*|scram.*|ldap|kerberos|gssapi"
+    r"|iam|m?tls|ssl|cert|(?:https?://|\.?/).*"
+)
+_CREDENTIAL_KEY = re.compile(r"(?i)(?:access|auth|app|client|subscription)[_-]?key$")
+_DEDUPLICATION = re.compile(r"(?i)idempoten|dedup")
 _VARIABLE = re.compile(r"\{env:\w+\}|\{secret\}|\{s3_secret_key\}|\$\{[^{}]+\}")
 _REFERENCE = re.compile(rf"{_VARIABLE.pattern}|true|false")
 _PLACEHOLDER = re.compile(r"\{[a-z]\w*(?::[\w.-]+)?\}")
@@ -67,9 +79,21 @@ def hidden(_: str) -> str:
 def is_secret(name: str, value: str = "") -> bool:
     """Return whether a variable, an option, a parameter or a key of this name holds a secret."""
     words = " ".join(re.split(r"[\W_]+|(?<=[a-z])(?=[A-Z])", name[-200:])).lower().strip()
-    if words.endswith("key") and _RANDOM.fullmatch(value):
+    if words.endswith("key") and (value == HIDDEN or _RANDOM.fullmatch(value) or _has_random_part(value)):
+        return True
+    if _AUTH.search(words) and not _WAY_OF_AUTH.fullmatch(value):
         return True
     return bool(_SECRET_ENDING.search(words) or (_SECRET_WORD.search(words) and not _ABOUT_A_SECRET.search(words)))
+
+
+def is_secret_field(name: str, value: str) -> bool:
+    """Return whether a field of a body holds a secret. There, a random value under `key` or `order_key` is an id."""
+    return is_secret_parameter(name, value if _CREDENTIAL_KEY.search(name[-200:]) else "")
+
+
+def is_secret_parameter(name: str, value: str) -> bool:
+    """Return whether a header or a parameter of a request holds a secret. An idempotency key is none."""
+    return is_secret(name, value) and not _DEDUPLICATION.search(name)
 
 
 def in_url(url: str, hide: Hide = hidden) -> str:
@@ -105,6 +129,10 @@ def in_data(data: Any, hide: Hide = hidden, name: str = "") -> Any:
         return data
     whole = is_secret(name, data) and not _points(data) and not _VARIABLE.search(data)
     return _around_placeholders(hide, data) if whole else in_value(data, hide)
+
+
+def _has_random_part(value: str) -> bool:
+    return " " not in value and "://" not in value and not value.startswith("/") and bool(_RANDOM_PART.search(value))
 
 
 def _option(before: object, word: object) -> str:

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from onceproof.harness.base import files, listening, s3, secret_parts
+from onceproof.harness.base import files, listening, s3, secret_parts, secret_variables
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, WorkloadError
 from onceproof.harness.base.redaction import Redaction, secrets_in
@@ -343,6 +343,7 @@ class Instances(WorkerSet):
         found = [run_secret.of(self._folder), *self._plan.scenario.secrets, *project_services.secrets(self._plan)]
         of_shell = variables_in(*(f"{{{name}}}" for name in self._app.variables))
         found += [*of_shell, *secrets_in([database, self.processes.schema_registry, *of_shell])]
+        found += secret_variables.values()
         of_s3 = self.servers.environment(0) if self._app.users_s3 else {}
         return [*found, *(of_s3[name] for name in s3.SECRETS if name in of_s3)]
 

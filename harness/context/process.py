@@ -21,7 +21,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from onceproof.harness.base import host, redaction
+from onceproof.harness.base import host, redaction, secret_variables
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import registry
 
@@ -46,7 +46,8 @@ class Child:
     `told_to_stop` is whether the command `stop` was sent. `environment` adds variables. `on_start` is called with the
     process id before the process has its configuration, so before it does anything; `on_event` with each event, and
     `on_exit` once with the exit code, in a separate thread. The settings under `client_config` and `security` of the
-    configuration are those that may contain secrets; the values under `secrets` are hidden wherever they stand.
+    configuration are those that may contain secrets; the values under `secrets`, and the `secret_variables` that the
+    process inherits, are hidden wherever they stand.
     """
 
     def __init__(
@@ -65,7 +66,8 @@ class Child:
         settings = {key: config[key] for key in ("client_config", "security") if key in config}
         copy = {**config, **{key: redaction.shown(each) for key, each in settings.items()}}
         secrets = config.get("secrets", {})
-        copy = _each_text(redaction.data_without_passwords(copy), Redaction(secrets).text)
+        inherited = secret_variables.values()
+        copy = _each_text(redaction.data_without_passwords(copy), Redaction(secrets, secrets=inherited).text)
         (folder / f"{name}.json").write_text(json.dumps(copy, indent=1))
         self.name = name
         self.log = folder / f"{name}.log"
@@ -86,7 +88,7 @@ class Child:
             os.close(write_events)
         on_start(self.pid)
         self._write({**config, "parent": os.getpid(), "events": write_events})
-        self._redaction = Redaction(*settings.values(), secrets)
+        self._redaction = Redaction(*settings.values(), secrets, secrets=inherited)
         self._printed = threading.Thread(target=self._copy_printed, args=(log,), name=f"log of {name}", daemon=True)
         self._printed.start()
         self._on_event, self._on_exit = on_event, on_exit

@@ -7,7 +7,7 @@ With the password 1234, and the header `Authorization: Bearer s3cr3t-t0ken`:
 
 A distinctive secret is hidden anywhere, and any other where it is a word of its own (`secret_forms`). Some are
 *ambiguous* even then: a short number, which a sequence or a total may reach; a text of up to three characters; and a
-word that the samples also send openly, as when login and password are both `admin`. These are hidden only under the
+text that the samples also send openly, as when login and password are both `admin`. These are hidden only under the
 name with which a sample sends them, or under one such as `password` or `pin`. So each episode gets the same result.
 """
 
@@ -28,6 +28,7 @@ _WORD_MIN = 4
 _BYTEA = re.compile(r"\\x(?:[0-9a-f]{2})+")
 _BASIC = re.compile(r"(?i)(?<=\bbasic )[A-Za-z0-9+/]{4,}=*")
 _OF_A_CREDENTIAL = re.compile(r"(?i)(?:^|[\W_])(?:pin|pin_?code|passcode|otp|cvv|cvc|auth|bearer|cookie)$")
+_OF_ANY_DATA = re.compile(r"|.*id|key|value|body")
 _NAME_BEFORE = re.compile(r"""(?:(?P<user>://[^/\s:]*:)|(?P<name>[A-Za-z][\w.-]*)[\\"']*\s*[:=>]?\s*[\\"']*)\Z""")
 _NAME_CHARACTERS_MAX = 80
 
@@ -40,8 +41,9 @@ class Secrecy:
         fields = [(path, str(value)) for step in steps for path, value in list_fields(step.record)]
         sent_openly = "\n".join(text for _, text in fields if "{env:" not in text)
         self._ambiguous = {form for form in self._forms if _is_ambiguous(form, sent_openly)}
-        self._names = {_letters(path.rpartition(".")[2]) for path, text in fields if "{env:" in text} - {"", "id"}
-        self._pattern = re.compile(secret_forms.pattern(self._forms))
+        names = (_letters(path.rpartition(".")[2]) for path, text in fields if "{env:" in text)
+        self._names = {name for name in names if not _OF_ANY_DATA.fullmatch(name)}
+        self._distinctive = set(filter(secret_forms.is_distinctive, self._forms - self._ambiguous))
         self._is_secret_name = lru_cache(maxsize=10_000)(self._names_a_secret)
 
     def hide(self, content: Any) -> Any:
@@ -80,7 +82,7 @@ class Secrecy:
 
     def _in_name(self, name: str) -> str:
         """The field `password` keeps its name, also if that word is the password."""
-        return self._pattern.sub(lambda found: HIDDEN if secret_forms.is_distinctive(found[0]) else found[0], name)
+        return secret_forms.replace(self._distinctive, lambda _: HIDDEN, name)
 
     def _in_bytes(self, data: bytes, name: str | None) -> bytes:
         return self._in_text(data.decode(errors="surrogateescape"), name).encode(errors="surrogateescape")
@@ -97,8 +99,8 @@ class Secrecy:
         if _BYTEA.fullmatch(text):
             return "\\x" + self._in_bytes(bytes.fromhex(text[2:]), name).hex()
         text = _BASIC.sub(self._without_password, text)
-        while (shorter := self._pattern.sub(self._replacement, text)) != text:  # a word may end where a secret was
-            text = shorter
+        while (shorter := secret_forms.replace(self._forms, self._replacement, text)) != text:
+            text = shorter  # a word may end where a secret was
         return text
 
     def _is_secret(self, value: str, name: str | None) -> bool:
@@ -119,11 +121,8 @@ class Secrecy:
 
 
 def _is_ambiguous(form: str, sent_openly: str) -> bool:
-    if secret_forms.is_distinctive(form):
-        return False
-    if len(form) < _WORD_MIN or secret_forms.is_number(form):
-        return True
-    return re.search(secret_forms.pattern([form]), sent_openly) is not None
+    is_short_number = secret_forms.is_number(form) and not secret_forms.is_distinctive(form)
+    return is_short_number or len(form) < _WORD_MIN or secret_forms.occurs(form, sent_openly)
 
 
 def _letters(name: str) -> str:

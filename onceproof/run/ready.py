@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.artifacts import clients
+from onceproof.harness.base import secret_variables
 from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.listening import refusal
@@ -315,7 +316,7 @@ def _start_deadline_s(context: FaultContext) -> float:
 def _not_printed(context: FaultContext, worker: int, pattern: str) -> str:
     printed = context.workers.incarnations.process(worker).log.read_text(errors="replace")
     # A password may be a word of the awaited line, such as "postgres", and the log has `***` in its place.
-    secrets = (*context.plan.scenario.secrets, *project_services.secrets(context.plan))
+    secrets = (*context.plan.scenario.secrets, *project_services.secrets(context.plan), *secret_variables.values())
     lines = [printed, *(printed.replace(HIDDEN, each) for each in secrets)]
     return "" if any(re.search(pattern, each, re.MULTILINE) for each in lines) else "no such line"
 

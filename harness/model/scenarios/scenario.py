@@ -25,6 +25,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, ValidationError, model_validator
 
 from onceproof.harness.artifacts import versions
+from onceproof.harness.base import secret_variables
 from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
@@ -310,8 +311,9 @@ class Scenario(Extended):
 
     @property
     def redaction(self) -> Redaction:
-        """Replaces its secrets, and the values of its settings that may be secrets."""
-        return Redaction(self.client_config, self.cluster.settings, secrets=self.secrets)
+        """Replaces its secrets, those of the variables, and the values of its settings that may be secrets."""
+        secrets = [*self.secrets, *secret_variables.values()]
+        return Redaction(self.client_config, self.cluster.settings, secrets=secrets)
 
     def __repr_args__(self) -> Iterator[tuple[str, Any]]:
         """A traceback of pytest prints the arguments of each call."""

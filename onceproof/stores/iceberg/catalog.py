@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any
-from urllib.parse import quote_plus
 
 import requests
 from pyiceberg.catalog.rest import Endpoints, RestCatalog
@@ -151,7 +150,7 @@ class _Login:
         given += [value for key, value in self._given.items() if key.startswith(_HEADER)]
         sent = (str(request.headers.get(each, "")) for each in ("Authorization", "Original-Authorization"))
         secrets = {*given, self._given.get("credential", "").partition(":")[2], *(it.partition(" ")[2] for it in sent)}
-        hidden = Redaction(secrets=[form for each in secrets if each for form in (each, quote_plus(each))])
+        hidden = Redaction(secrets=secrets)
         says = " ".join(hidden.text(response.text).split())
         url = str(request.url).removeprefix(self._given["uri"])
         unknown = response.status_code == 401 and not any(given)

@@ -12,7 +12,7 @@ from typing import Any
 import docker
 from docker.utils import version_gte
 
-from onceproof.harness.base import doors, files, host, listening, paths, work
+from onceproof.harness.base import doors, files, host, listening, paths, secret_variables, work
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError, HarnessError, WorkloadError
 from onceproof.harness.base.forwarding import Forwarder
@@ -60,7 +60,7 @@ class RunningProject:
         self.project, self.database = project, database
         self._cluster, self._run, self._abort = cluster, run, abort
         self._name = f"{cluster}-{secrets.token_hex(3)}"
-        self._redaction = Redaction(secrets=project.secrets)
+        self._redaction = Redaction(secrets=[*project.secrets, *secret_variables.values()])
         self._sockets: dict[int, dict[str, str]] = {}  # of each worker: a path, and where it leads
         self._of_relay: dict[int, set[tuple[str, int]]] = {}  # of each worker: where its relay listens
         self.killed: list[str] = []  # the services whose next exit a fault has caused
