@@ -1,12 +1,14 @@
 """The samples of all inputs as the steps of one episode, and the encoded records of its copies."""
 
 import os
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
 from itertools import islice
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.base import secret_variables
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.copies import BAIT_EPISODES, ODD_EPISODES
@@ -25,6 +27,7 @@ from onceproof.workloads.request_files.reader import RequestFile
 
 SAMPLES_MAX = 100  # of one input; the standard takes half the square of their number in records
 Source = Mapping[str, Any]
+_introduced: set[str] = set()  # the variables that this process has set for the secrets of files
 
 
 def read_renaming(sources: Sequence[Source], first_id: int) -> Renaming:
@@ -74,7 +77,7 @@ def _steps_of_file(source: Source) -> list[Step]:
     if is_sql(source):
         return transactions.as_steps(source["name"], sql_reader.read(path))
     if source["traits"].get("called"):
-        return requests.as_steps(source["name"], read_requests(path).requests)
+        return requests.as_steps(source["name"], read_requests(path, renamed=source["rename"]).requests)
     with closing(reader.records(path)) as records:
         contents = map(sample_load.content, islice(records, SAMPLES_MAX + 1))
         return [Step(source=source["name"], record=vars(content)) for content in contents]
@@ -85,11 +88,15 @@ def is_sql(source: Source) -> bool:
     return source.get("kind") == SQL
 
 
-def read_requests(path: Path, *, route: str = "") -> RequestFile:
+def read_requests(path: Path, *, route: str = "", renamed: Collection[str] = ()) -> RequestFile:
     """Return the requests of a file, and give this process the variables for its secrets. Raises BadInput."""
-    found = request_files.read(path, route=route)
+    taken = {name: os.environ[name] for name in _introduced if name in os.environ}
+    found = request_files.read(path, route=route, renamed=renamed, taken=taken)
+    _introduced.update(found.secrets)
     os.environ.update(found.secrets)
-    address(request_files.jsonl(found.requests))  # each variable must be set
+    text = request_files.jsonl(found.requests)
+    address(text)  # each variable must be set
+    secret_variables.declare(re.findall(r"\{env:(\w+)\}", text))
     return found
 
 

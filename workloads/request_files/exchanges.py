@@ -35,13 +35,17 @@ class Response:
 
 @dataclass(frozen=True, kw_only=True)
 class Exchange:
-    """A request that still has its secrets. `where` is the file with the line or entry, for messages."""
+    """A request that still has its secrets. `where` is the file with the line or entry, for messages.
+
+    `secrets` are those that variables have put into it.
+    """
 
     where: str
     request: Request = field(repr=False)
     host: str
     port: int | None
     response: Response | None = field(repr=False)
+    secrets: frozenset[str] = field(default=frozenset(), repr=False)
 
 
 def build(

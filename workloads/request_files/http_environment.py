@@ -1,5 +1,6 @@
 """Read the variables of the environment files that JetBrains' HTTP client keeps beside a `.http` file."""
 
+from dataclasses import dataclass, field
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -14,9 +15,18 @@ _SHARED = "$shared"
 _PREFERRED = ("local", "localhost", "dev", "development", "test")
 
 
-def read(folder: Path) -> tuple[dict[str, str], list[str]]:
+@dataclass(frozen=True, kw_only=True)
+class Environment:
+    """`private` has the names of the variables that the private file sets."""
+
+    variables: dict[str, str] = field(default_factory=dict, repr=False)
+    private: set[str] = field(default_factory=set)
+
+
+def read(folder: Path) -> tuple[Environment, list[str]]:
     """Return the variables of the most local environment, and a note if there are several. Raises BadInput."""
-    documents = [_environments(folder / name) for name in _FILES if (folder / name).exists()]
+    public, private = (_environments(folder / name) if (folder / name).exists() else {} for name in _FILES)
+    documents = (public, private)
     names = list(dict.fromkeys(name for document in documents for name in document if name != _SHARED))
     chosen = next((name for name in (*_PREFERRED, *names) if name in names), _SHARED)
     variables = {}
@@ -27,9 +37,10 @@ def read(folder: Path) -> tuple[dict[str, str], list[str]]:
                     variables[name] = str(value).lower()
                 elif isinstance(value, str | int | Decimal):
                     variables[name] = str(value)
+    found = Environment(variables=variables, private={*private.get(_SHARED, {}), *private.get(chosen, {})})
     if len(names) < 2:
-        return variables, []
-    return variables, [f"Used the environment {shown(chosen[:40])} of {_FILES[0]}, and left out the others."]
+        return found, []
+    return found, [f"Used the environment {shown(chosen[:40])} of {_FILES[0]}, and left out the others."]
 
 
 def _environments(path: Path) -> dict[str, dict[str, Any]]:

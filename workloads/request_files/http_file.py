@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from onceproof.harness.base import files
@@ -35,7 +36,8 @@ def read(path: Path) -> tuple[list[Exchange], list[str]]:
         if block.target:
             variables.enter(block)
             skipped_lines += _apply_scripts(block.scripts_before, variables)
-            found.append(_exchange(block, variables, path))
+            exchange = _exchange(block, variables, path)
+            found.append(replace(exchange, secrets=frozenset(variables.secrets)))
             skipped_lines += _apply_scripts(block.scripts_after, variables)
             variables.leave(block)
     if skipped_lines:

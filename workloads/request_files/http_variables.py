@@ -5,11 +5,13 @@ the environment file.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from urllib.parse import quote
 
+from onceproof.harness.base import secret_forms, secret_parts
 from onceproof.workloads.request_files import http_dynamic, http_scripts
 from onceproof.workloads.request_files.http_blocks import Block, Line
+from onceproof.workloads.request_files.http_environment import Environment
 from onceproof.workloads.request_files.placeholders import ENVIRONMENT, NUMBERED, PLACEHOLDER, reference
 from onceproof.workloads.request_files.refusals import BODY_BYTES_MAX, Refusal
 
@@ -20,19 +22,27 @@ _OF_HEADER = re.compile(r"headers\.([\w-]+)")
 _SERVER_VARIABLE = re.compile(r"(?i)host|url|uri|base|server|endpoint|port|scheme|protocol|domain|addr|origin|api")
 _ORIGIN = re.compile(rf"(?:[\w{{}}:]*://)?(?:[^/?#{{]|{ENVIRONMENT}|\{{\{{\D[^{{}}]*\}}\}})*+")
 _UNKNOWN_SERVER = "{env:UNKNOWN}"  # `urls.split` accepts it as a scheme, a host or a port, and drops it
+_PRIVATE_MIN = 4  # a shorter value of the private file is an id or a count
 _NESTING_MAX = 20
 _EXPANSIONS_MAX = 100_000
 _CHARACTERS_MAX = 10 * BODY_BYTES_MAX
 
 
 class Variables:
-    """The variables as they are at one request of a file. `number` is that request's, from 1."""
+    """The variables as they are at one request of a file. `number` is that request's, from 1.
 
-    def __init__(self, blocks: Sequence[Block], environment: Mapping[str, str]) -> None:
+    `secrets` are the values that it has got from the private file, or from variables that are named as secrets.
+    """
+
+    def __init__(self, blocks: Sequence[Block], environment: Environment) -> None:
         self.number = 0
+        self.secrets: set[str] = set()
+        self._private = environment.private
+        lines = (line for block in blocks for line in (*block.target, *block.headers, *block.body))
+        self._written_out = "\n".join(line.text for line in lines)
         self.dropped_servers: dict[str, None] = {}
         self._request_numbers: dict[str, int] = {}
-        self._values: dict[str, Line | None] = {name: Line(0, value) for name, value in environment.items()}
+        self._values: dict[str, Line | None] = {name: Line(0, value) for name, value in environment.variables.items()}
         for number, block in reversed(list(enumerate(blocks, 1))):
             self._values.update(block.definitions)
             self._request_numbers[block.name] = number
@@ -42,6 +52,7 @@ class Variables:
     def enter(self, block: Block) -> None:
         """Move on to the next request."""
         self.number += 1
+        self.secrets = set()
         self._values.update(block.definitions)
 
     def leave(self, block: Block) -> None:
@@ -120,7 +131,19 @@ class Variables:
             raise Refusal(
                 f"the variable {_shown(name)} is defined by itself or too indirectly; allowed: {_NESTING_MAX} levels"
             )
-        return self._expand(definition, (*enclosing, name))
+        value = self._expand(definition, (*enclosing, name))
+        if value not in self.secrets and self._is_secret(name, value):
+            self.secrets.add(value)
+        return value
+
+    def _is_secret(self, name: str, value: str) -> bool:
+        """A usual word or number that the requests also spell out cannot be told from other data by its value."""
+        is_private = name in self._private and len(value) >= _PRIVATE_MIN
+        if not (is_private or secret_parts.is_secret_field(name, value)):
+            return False
+        if value in ("true", "false") or PLACEHOLDER.search(value):
+            return False
+        return secret_forms.is_distinctive(value) or not secret_forms.occurs(value, self._written_out)
 
     def _reference(self, request_name: str, part: str) -> str:
         number = self._request_numbers.get(request_name)

@@ -5,7 +5,7 @@
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -40,10 +40,13 @@ def is_request_file(path: Path) -> bool:
     return path.suffix.lower() in _READERS or json_lines.begins_with_request(path)
 
 
-def read(path: Path, *, route: str = "") -> RequestFile:
+def read(
+    path: Path, *, route: str = "", renamed: Collection[str] = (), taken: Mapping[str, str] | None = None
+) -> RequestFile:
     """Return the requests of a file. Raises BadInput.
 
     With a `route` such as `PUT /orders/{id}`, each JSON line is a body, and `{id}` stands for that field of it.
+    `renamed` are the fields that a description takes for ids. `taken` has the variables of other files' secrets.
     """
     _check_file(path)
     exchanges, notes = _read_format(path, route)
@@ -55,11 +58,17 @@ def read(path: Path, *, route: str = "") -> RequestFile:
         notes.append(f"The file names {len(hosts)} hosts. They were left out: all requests go to the same program.")
     # This bounds the work of the steps below. What they add is checked again at the end.
     text = _checked_jsonl([exchange.request for exchange in exchanges], path)
-    secrets = Secrets(re.findall(r"\{env:(\w+)\}", text))
-    requests = []
-    for number, exchange in enumerate(inference.bind_references(exchanges), 1):
+    bodies = json_text([exchange.request.body for exchange in exchanges])
+    secrets = Secrets(re.findall(r"\{env:(\w+)\}", text), bodies=bodies, renamed=renamed, taken=taken or {})
+    hidden_by_names = []
+    for exchange in inference.bind_references(exchanges):
         with located(exchange.where):
-            request = secrets.hide(exchange.request)
+            hidden_by_names.append(secrets.hide(exchange.request))
+    copies = secrets.copies(secret for exchange in exchanges for secret in exchange.secrets)
+    requests = []
+    for number, (exchange, hidden) in enumerate(zip(exchanges, hidden_by_names, strict=True), 1):
+        with located(exchange.where):
+            request = copies.hide(hidden)
             placeholders.check_references(jsonl([request]), number)
         requests.append(request)
     _checked_jsonl(requests, path)
