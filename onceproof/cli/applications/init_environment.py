@@ -11,7 +11,7 @@ from collections import ChainMap
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from onceproof.harness.base import files
+from onceproof.harness.base import files, secret_parts, secret_variables
 from onceproof.harness.base.errors import BadInput
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]*"
@@ -74,8 +74,16 @@ def read_file(path: Path) -> dict[str, str]:
     return env
 
 
+def _declare_if_secret(name: str) -> None:
+    """A secret of the shell stays one under the name that the file gives it."""
+    value = os.environ.get(name, "")
+    if value and not value.startswith("/") and secret_parts.is_secret(name, value):
+        secret_variables.declare([name])
+
+
 def _expand(text: str, variables: Mapping[str, str], where: str) -> str:
     def resolve(found: re.Match[str]) -> str:
+        _declare_if_secret(found["bare"] or found["name"] or "")
         if found["bare"]:  # unless there is such a variable, it may be a part of a password
             return variables.get(found["bare"], found[0])
         name = found["name"]

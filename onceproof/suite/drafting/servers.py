@@ -46,7 +46,7 @@ def describe(start: Start, tables: Tables, folder: Path) -> None:
             tables.of("dependencies", name).set("kind", os.path.relpath(kind, folder) if ":" in kind else kind)
     steps = [step.model_dump(exclude_defaults=True) for step in start.setup_steps]
     for step in (step for step in steps if "command" in step):
-        step["command"] = _without_secrets(_without_passwords(step["command"], start), tables.of())
+        step["command"] = _without_secrets(_without_passwords(step["command"], start), start, tables.of())
     if steps:
         tables.of().set("setup", steps, "what seeds each run")
 
@@ -62,7 +62,7 @@ def _describe_dependency(table: Table, name: str, dependency: DependencySpec, st
     is_theirs = not (dependency.is_started or start.compose)
     table.set("address", hidden, "your test server, which no run empties" if is_theirs else "")
     if dependency.command:
-        table.set("command", _without_secrets(dependency.command, table), "each run starts it afresh")
+        table.set("command", _without_secrets(dependency.command, start, table), "each run starts it afresh")
     if dependency.provided:
         table.set("provided", True, "each run gets an empty one in place of that address")
     if dependency.logins:
@@ -84,8 +84,8 @@ def _without_passwords(command: tuple[str, ...], start: Start) -> tuple[str, ...
     return tuple(text.split("\0"))
 
 
-def _without_secrets(command: tuple[str, ...], table: Table) -> list[str]:
-    hidden, exported = without_secrets(Start(command=command))
+def _without_secrets(command: tuple[str, ...], start: Start, table: Table) -> list[str]:
+    hidden, exported = without_secrets(Start(command=command, secrets=start.named_secrets))
     if exported:
         table.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
     return list(hidden.command)

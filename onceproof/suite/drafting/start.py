@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.redaction import secrets_in
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.model.applications import server_address, templates
 from onceproof.harness.model.applications.app import PLAIN
@@ -56,6 +57,7 @@ class Start:
     Unless it `has_driver` for PostgreSQL, none is offered to it.
     `topics` must exist although it never asks for them.
     `slots` is how many replication slots an earlier trial had in the end.
+    `secrets` are those that the user has given, also where a placeholder has replaced them since.
     """
 
     command: tuple[str, ...] = ()
@@ -81,6 +83,15 @@ class Start:
     slots: int = 0
     stages: tuple[tuple[str, "Start"], ...] = ()
     service: str | None = None
+    secrets: tuple[str, ...] = field(default=(), repr=False, compare=False)
+
+    @property
+    def named_secrets(self) -> tuple[str, ...]:
+        """Its `secrets`, and those that a name or a URL gives away in its settings, stages and dependencies."""
+        addresses_given = [spec.address for _, spec in self.dependencies]
+        own = secrets_in([dict(self.env), list(self.command), addresses_given])
+        of_stages = (secret for _, stage in self.stages for secret in stage.named_secrets)
+        return tuple(dict.fromkeys([*self.secrets, *own, *of_stages]))
 
     @property
     def is_process(self) -> bool:
@@ -198,6 +209,7 @@ def with_placeholders(given: Start) -> Start:
     Raises BadInput for a broker or database that cannot be replaced, and for a placeholder that names a table of a
     description, since there is none yet.
     """
+    given = replace(given, secrets=given.named_secrets)
     if given.stages:
         return _of_stages_with_placeholders(given)
     start = given.changed(_escape)
@@ -216,7 +228,7 @@ def _of_stages_with_placeholders(given: Start) -> Start:
     for name, stage in given.stages:
         whole = with_placeholders(replace(given, command=stage.command, env={**given.env, **stage.env}, stages=()))
         env = {variable: value for variable, value in whole.env.items() if common.env.get(variable) != value}
-        stages.append((name, replace(stage, command=whole.command, env=env)))
+        stages.append((name, replace(stage, command=whole.command, env=env, secrets=given.secrets)))
         common = replace(common, port=common.port or whole.port)
     return replace(common, stages=tuple(stages))
 
