@@ -4,12 +4,14 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.requests import MissingReference, name_of_read
+from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.workloads.episodes.call_log import CallLog, Entry
 from onceproof.workloads.episodes.caller import Callee, Caller, Disturbance, Result
 from onceproof.workloads.episodes.http_callee import TIMEOUT_S, HttpCallee
@@ -120,13 +122,19 @@ class CalledInput:
         if reply.worker is not None:
             self.answered.add(reply.worker)
         if reply.content is not None:
-            answer = {"status": reply.status, "content": reply.content, "is_repeated": result.is_retried}
+            content = _secrecy(session.renaming).hide(reply.content)
+            answer = {"status": reply.status, "content": content, "is_repeated": result.is_retried}
             self._log.append(self._entry(step, session, **answer))
 
     def _entry(self, step: Step, session: Session, **fields: Any) -> Entry:
         assert step.call is not None
         mark = session.renaming.mark(session.episode)
         return Entry(source=step.source, name=step.call.name, position=step.call.position, mark=mark, **fields)
+
+
+@lru_cache(maxsize=4)  # speed
+def _secrecy(renaming: Renaming) -> Secrecy:
+    return Secrecy(renaming.steps)
 
 
 def callee_of(source: Mapping[str, Any], timeout_s: float) -> Callee:

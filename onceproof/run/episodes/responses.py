@@ -16,14 +16,16 @@ from onceproof.harness.base import secret_parts
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.effect import REPEATED, SAMPLE, STATUS
+from onceproof.harness.episodes.renaming import TOKEN_DIGITS
 from onceproof.harness.episodes.requests import Request
 from onceproof.harness.record.written import Written
 from onceproof.workloads.episodes.call_log import CallLog, Entry
 from onceproof.workloads.episodes.caller import Caller
 from onceproof.workloads.episodes.http_callee import HttpCallee
+from onceproof.workloads.sample_load import UUID_TEXT
 
 _READS_AT_ONCE = 4
-_JWT = re.compile(r"eyJ[\w-]+\.[\w-]+\.[\w-]*")
+_ID = re.compile(rf"{UUID_TEXT.pattern}|\d{{{TOKEN_DIGITS}}}", re.IGNORECASE)
 _Row = tuple[int, Mapping[str, Any]]
 
 
@@ -101,16 +103,20 @@ def _row(entry: Entry) -> dict[str, Any]:
     if location := entry.content["headers"].get("location"):
         row["location"] = requests.last_segment(location)
     if body := entry.content["body"]:
-        row["body"] = _without_tokens(secret_parts.in_data(body))
+        row["body"] = _without_tokens(body)
     return row
 
 
-def _without_tokens(content: Any) -> Any:
+def _without_tokens(content: Any, name: str = "") -> Any:
+    """Hide the secrets that the program has issued. A UUID or a renamed value under `order_key` is an id."""
     if isinstance(content, Mapping):
-        return {name: _without_tokens(member) for name, member in content.items()}
+        return {key: _without_tokens(member, key) for key, member in content.items()}
     if isinstance(content, list):
-        return list(map(_without_tokens, content))
-    return _JWT.sub(secret_parts.hidden(""), content) if isinstance(content, str) else content
+        return [_without_tokens(member, name) for member in content]
+    if not isinstance(content, str):
+        return content
+    is_id = _ID.search(content) and not secret_parts.is_secret_field(name, content)
+    return secret_parts.JWT.sub(secret_parts.HIDDEN, secret_parts.in_data(content, name="" if is_id else name))
 
 
 def _status(number: int) -> str:
