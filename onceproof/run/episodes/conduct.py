@@ -14,16 +14,16 @@ from typing import Any
 
 from onceproof.harness.base.deadlines import coded, until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
-from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, repairs, requests, standard, words
+from onceproof.harness.episodes import calm, copies, evidence, outcome, promises, repairs, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
 from onceproof.harness.episodes.fields import repeats_a_key
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import EffectReader, Effects
+from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.model.stores.databases import POSTGRESQL
@@ -234,10 +234,10 @@ class EpisodeConduct:
             unread=sorted(effects.unread),
         )
         evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
-        redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
+        secrecy = Secrecy(self._renaming.steps)
         if self._context.plan.scenario.episodes.invariants:
-            evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
-        self._mirrors.store(look, self._folder / evidence.OF_RUN, redaction.text)
+            evidence.write_outputs(self._folder / evidence.OF_RUN, look, secrecy.hide)
+        self._mirrors.store(look, self._folder / evidence.OF_RUN, secrecy.hide)
         found = self._outcome(sent, effects, pending.after_crash(self._context, self._folder, sent))
         self.needs_control = self._without_vouched(found, sent).needs_control and not self.promises.independent
 
