@@ -6,6 +6,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     fields, renaming    the values in the samples, and their replacements in each copy
     requests, sql/      an HTTP request or an SQL transaction as a step
     copies              which copies there are, and how each is sent
+    secrecy             rows and records without the secrets of the samples
     masking, cells      the fields of rows and records, without what the program generates
     reading, links      rows and records as effects, and to which episode each belongs
     numbers             the fields that hold numbers which the program has drawn

@@ -26,6 +26,7 @@ _TOKENS_END = 1_000_000_000
 _IDS_PER_S = 20_011  # more than a usual load takes, so that runs which follow each other share no id
 _LONG_END = re.compile(rf"[A-Za-z0-9]{{{TOKEN_DIGITS}}}\Z")
 _DIGITS = re.compile(r"[0-9]+")
+_VARIABLE = re.compile(r"\{env:\w+\}|^env:[A-Z_][A-Z0-9_]*$")  # also as a word of a plain text
 _NESTED_MIN = 3  # a shorter value occurs inside another one by chance
 
 
@@ -42,8 +43,8 @@ def new_first_id() -> int:
 
 
 def can_rename(value: object) -> bool:
-    """Return whether a value is an integer or a text that is not empty."""
-    return type(value) in (int, str) and value != ""
+    """Return whether a value is an integer or a text that is not empty, and names no secret."""
+    return type(value) in (int, str) and value != "" and not _VARIABLE.search(str(value))
 
 
 class Renaming:
