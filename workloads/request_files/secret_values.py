@@ -80,8 +80,8 @@ class Secrets:
             return [self._hide_in_body(name, member) for member in value]
         if not isinstance(value, dict):
             return self._hide_field(name, value)
-        names = {"value": _name_of_value(name, value)}
-        return {key: self._hide_in_body(names.get(key, key), member) for key, member in value.items()}
+        names = {key: _name_of_value(name, value) if key == "value" else key for key in value}
+        return {key: self._hide_in_body(names[key], member) for key, member in value.items()}
 
     def _hide_header(self, name: str, value: str) -> str:
         if _SECRET_HEADER.search(name) or is_secret_parameter(name, value):
