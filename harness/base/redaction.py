@@ -30,6 +30,11 @@ _PARSED = ("jaas.config", "oauthbearer.config")
 _WORD = re.compile(r"\w{3,}")
 _JAAS_SYNTAX = re.compile(r"^\s*[\w.]+\.\w+\s+required\s|\b(?:username|password|clientId|clientSecret|scope)\s*=")
 _JAAS_REFUSAL = r"(?:(?<=for key ')|(?<=control flag ')).*(?=' in JAAS config)"
+_NAME_OF_A_NUMBER = re.compile(
+    r"""(?i:(?<![a-z])(?<!session.)id|offset|partition"""
+    r"""|amount|cents|total|price|balance|count|quantity)["']?[:= ] ?["']?\Z"""
+)
+_NAME_CHARACTERS_MAX = 30
 
 Value = str | int | float | bool
 
@@ -111,12 +116,19 @@ class Redaction:
 
     def text(self, text: str) -> str:
         """Return a text with each hidden value replaced by `***`."""
-        text = secret_forms.replace(self._forms, lambda _: HIDDEN, text)
+        text = secret_forms.replace(self._forms, _replacement, text)
         return self._of_a_parser.sub(HIDDEN, text) if self._of_a_parser else text
 
     def data(self, data: bytes) -> bytes:
         """Return the bytes of a text with each hidden value replaced by `***`; other bytes are not changed."""
         return self.text(data.decode(errors="surrogateescape")).encode(errors="surrogateescape")
+
+
+def _replacement(found: re.Match[str]) -> str:
+    """A short number that a text calls an id or an amount equals a secret only by chance."""
+    is_short_number = secret_forms.is_number(found[0]) and not secret_forms.is_distinctive(found[0])
+    before = found.string[max(0, found.start() - _NAME_CHARACTERS_MAX) : found.start()]
+    return found[0] if is_short_number and _NAME_OF_A_NUMBER.search(before) else HIDDEN
 
 
 def _forms(value: str) -> Iterator[str]:

@@ -177,6 +177,7 @@ def test_logs_and_messages_have_no_secret_of_the_samples_or_of_the_shell(tmp_pat
         ("Basic " + base64.b64encode(b"ann:hush").decode(), "ann has hush", "ann has ***"),
         ("pässword", json.dumps("pässword"), '"***"'),
         ("hush", "mysql -phush \x1b[32mhush redis://hush@cache", "mysql -p*** \x1b[32m*** redis://***@cache"),
+        ("1234", "offset 1234: {'cents': 1234, 'door': 1234}", "offset 1234: {'cents': 1234, 'door': ***}"),
         ("test", "the latest test-17", "the latest test-17"),
         ("consent=1; sid=hush", "worker 1 has hush", "worker 1 has ***"),
     ],
