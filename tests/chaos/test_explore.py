@@ -61,7 +61,7 @@ def test_explore_finds_the_answer_after_which_inputs_are_skipped(chaos, monkeypa
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", ["f8fcbb4", "259e0d7f", "3dba50fe"])
+@pytest.mark.parametrize("release", ["f8fcbb4", "259e0d7f", "3dba50fe", "d20fc6ca"])
 def test_an_exploration_of_a_release_goes_on(chaos_clusters, tmp_path, monkeypatch, release):
     with tarfile.open(Path(__file__).parents[1] / "releases" / f"{release}-stored.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")

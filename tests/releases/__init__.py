@@ -6,4 +6,4 @@ has the runs `app-level-1` and `app-each` of `tests/mutants/record.py` in the sa
 (tables 7, workload 1, results 2). `COMMIT-stored.tar.xz` is written once by `record.py`.
 """
 
-RELEASES = ("1034e51", "09c7219", "f8fcbb4", "dd1d7438", "259e0d7f", "3dba50fe")
+RELEASES = ("1034e51", "09c7219", "f8fcbb4", "dd1d7438", "259e0d7f", "3dba50fe", "d20fc6ca")

@@ -13,29 +13,34 @@ and leaves out reports and the logs and settings of processes.
     exploration   exploration, with one decided cell of app.toml
     hunt          hunt
     loads         loads, with sample files and the records that `SampleLoad` makes of them
-    draft         shop, with a program, the folder chaos that `init` wrote for it, and the records of its load
+    draft         shop, with a program and the folder chaos that `init` wrote for it; in 0.5.0, the records of its load
     campaign      shop/chaos/battery, a battery on that draft which was killed after its first outcome
+    episodes      episodes, with a consumer that adds orders twice, its draft chaos, and the failed chaos/battery
+    requests      requests, the same for an API that commits a row and then publishes
+    dependency    dependency, the same for a consumer that marks an event in Redis before it stores it
+    replays       replays, with the runs of tests/recordings/requests.tar.xz as the release judges them
 
 The archive of f8fcbb4 has a run, an audit, a reconciliation, an exploration and `application`. That of dd1d7438 has no
-acknowledgements, matrix or exploration, and those of 259e0d7f and 3dba50fe no hunt. The last three parts begin with
-3dba50fe, whose checkout needs a copy of `sample_loads.py`.
+acknowledgements, matrix or exploration, and the later ones no hunt. The parts from `loads` begin with 3dba50fe, whose
+checkout needs a copy of `sample_loads.py`. Those from `episodes` begin with d20fc6ca.
 """
 
 import json
-import runpy
+import shlex
 import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from onceproof.harness.base import paths
+from onceproof.harness.base import listening, paths
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.record import campaign, manifest
+from tests import servers
 from tests.chaos import their_cluster
 from tests.releases import sample_loads
 
@@ -126,8 +131,6 @@ def record_draft(work: Path) -> None:
     shutil.copy("docs/examples/totals.py", shop)
     (shop / "orders.jsonl").write_text(ORDERS)
     onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", "REMEMBER=yes", "{python}", "totals.py")
-    load = runpy.run_path(str(shop / "chaos" / "load.py"))["orders"]
-    (shop / "records.json").write_text(json.dumps(sample_loads.generate(load)))
 
 
 def record_campaign(work: Path) -> None:
@@ -147,6 +150,55 @@ def record_campaign(work: Path) -> None:
             until("the first outcome", has_an_outcome, deadline_s=400, abort=require_running)
         finally:
             process.kill()
+
+
+def record_failure(project: Path, plan: str, *arguments: str) -> None:
+    """Draft a description with these arguments of `init`, and run the plan under which the program fails."""
+    onceproof(project, "init", "chaos", *arguments)
+    onceproof(project / "chaos", "battery", "app.toml", "--only", plan, "--runs", "battery")
+    assert campaign.read(project / "chaos" / "battery").result == "failed"
+
+
+def record_episodes(work: Path) -> None:
+    project = work / "episodes"
+    project.mkdir()
+    shutil.copy("docs/examples/totals.py", project)
+    (project / "orders.jsonl").write_text(ORDERS)
+    record_failure(project, "kill-worker", "--sample=orders.jsonl", "--", "{python}", "totals.py")
+
+
+def record_requests(work: Path) -> None:
+    project = shutil.copytree(paths.applications_dir() / "shop", work / "requests")
+    options = ("--sample=orders.http", "--yes=*.repeats")
+    record_failure(project, "kill-before-write", *options, "--", "{python}", "dual_write.py")
+
+
+def record_dependency(work: Path) -> None:
+    project = work / "dependency"
+    project.mkdir()
+    for name in ("notifier.py", "consuming.py", "payments.jsonl"):
+        shutil.copy(Path("tests/chaos/dependent", name), project)
+    with ExitStack() as held:
+        redis = servers.dependency("redis", listening.reserve_port(held))
+        options = (
+            "--sample=payments.jsonl",
+            f"--dependency=db={redis['address']}",
+            f"--start=db={shlex.join(redis['command'])}",
+            f"--env=SERVER={redis['address']}",
+            "--env=DB_FILE={database_file}",
+            "--yes=db.seen.disposable",
+        )
+        record_failure(project, "dependency-answer-lost", *options, "--", "{python}", "notifier.py")
+
+
+def record_replays(work: Path) -> None:
+    folder = work / "replays"
+    with tarfile.open("tests/recordings/requests.tar.xz") as archive:
+        archive.extractall(folder, filter="data")
+    for run in folder.iterdir():
+        (run / "results.json").unlink()
+        manifest.seal(run)
+        onceproof(folder, "verify", run.name)
 
 
 def record_acknowledgements(work, bootstrap):
@@ -211,6 +263,10 @@ PARTS = {
     "loads": sample_loads.record_loads,
     "draft": record_draft,
     "campaign": record_campaign,
+    "episodes": record_episodes,
+    "requests": record_requests,
+    "dependency": record_dependency,
+    "replays": record_replays,
 }
 
 if __name__ == "__main__":

@@ -28,6 +28,7 @@ def test_sample_loads_generate_the_same_records(stored):
         assert sample_loads.generate(sample_loads.build(stored / "loads", **load["arguments"])) == load["records"]
 
 
+@pytest.mark.parametrize("stored", ["3dba50fe"], indirect=True)  # later drafts have no load.py
 def test_the_drafted_load_generates_the_same_records():
     assert sample_loads.generate(runpy.run_path("load.py")["orders"]) == json.loads(Path("../records.json").read_text())
 
