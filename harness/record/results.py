@@ -28,7 +28,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 7
+SCHEMA_VERSION = 8
 SAMPLES_MAX = 10
 EXAMINED_MAX = 200_000  # samples of a finding, where a known bug or a limit must explain each of its records
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
@@ -177,6 +177,8 @@ class Reason:
       none.
     - `first_at`: when the problem began, on the same clock as `at` in the history, or null if that is not known.
     - `last_at`: when the problem was last seen.
+    - `inputs`: how many inputs it leaves open, or null if they were not counted. It does not count an input that a
+      finding or another reason of the run has counted.
     """
 
     kind: ReasonKind
@@ -186,6 +188,7 @@ class Reason:
     partitions: Sequence[tuple[str, int]] = ()
     first_at: float | None = None
     last_at: float | None = None
+    inputs: int | None = None
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "partitions", tuple(self.partitions))  # so that it equals, and hashes as, a stored one
@@ -440,4 +443,4 @@ def stored_version(path: Path) -> int:
 
 def _stored(path: Path) -> dict[str, Any]:
     missing = "`onceproof verify` writes it"
-    return documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[1, 2, 3, 4, 5, 6])
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[1, 2, 3, 4, 5, 6, 7])

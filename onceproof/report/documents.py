@@ -108,7 +108,7 @@ class AuditDocument:
     ids: Sequence[dict[str, Any]]
     limits: Sequence[Limit] = ()
     window: Window = field(default_factory=Window)
-    schema_version: int = 4
+    schema_version: int = 5
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -228,7 +228,8 @@ def _of_kept(tables: Tables, totals: Any) -> Reason:
     those = counted(totals["inputs"], "input|inputs lacks|lack an output that the application may still write")
     remedy = 'set by = "quiet: SECONDSs" in [done], with more seconds than the application waits before a retry'
     says = f"{those}: {kept_inputs.evidence(tables)}; {remedy}"
-    return Reason(kind="stalled", code="inputs-kept", says=says, partitions=_partitions(tables, totals["sources"]))
+    partitions = _partitions(tables, totals["sources"])
+    return Reason(kind="stalled", code="inputs-kept", says=says, partitions=partitions, inputs=totals["inputs"])
 
 
 def _partitions(tables: Tables, indexes: Iterable[int]) -> list[tuple[str, int]]:
