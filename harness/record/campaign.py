@@ -14,10 +14,11 @@ from pydantic import Field, TypeAdapter
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
-from onceproof.harness.record import documents, episode_text
+from onceproof.harness.record import damage, documents, episode_text
+from onceproof.harness.record.input_counts import distinct_inputs
 from onceproof.harness.record.results import BY_PROTOCOL, Finding, Limit, Lint, Proof, Reason, Results
 
-SCHEMA_VERSION = 2  # version 1 has no `limits`, `does`, `is_quick`, `repeats`, `seeds` or `kafka`
+SCHEMA_VERSION = 3
 FILE = "campaign.json"
 Status = Literal["passed", "failed", "undecided", "not-reached", "skipped", "open"]
 Result = Literal["passed", "failed", "undecided", "incomplete"]
@@ -25,7 +26,8 @@ SkippedBy = Literal[
     "", "the description", "the cluster", "the run without faults", "--quick", "--only or --skip", "--last-failed"
 ]
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
-_TOLD_MAX = 2  # kinds of finding in a headline
+NO_VERDICT = "there is no verdict"
+_TOLD_MAX = 2  # runs whose findings a headline describes
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
 _WORDS = {"not-reached": "not reached", "open": "left open"}
 
@@ -69,6 +71,54 @@ def what_to_do(results: Results) -> list[str]:
     )
 
 
+class RunDamage(documents.Model):
+    """All that a run has proved or left open. If several cases have shared the run, each has a part in it.
+
+    - `says`: all findings in a few words, with the names of their causes. It is empty if the run has none.
+    - `inputs`: how many different inputs these findings affect at least.
+    - `open_inputs`: how many further inputs the run's reasons leave open.
+    """
+
+    says: str = ""
+    inputs: int = 0
+    open_inputs: int = 0
+
+    @classmethod
+    def of(cls, results: Results) -> Self | None:
+        """Return the damage of a run; None if the run is valid."""
+        if results.verdict == "valid":
+            return None
+        return cls(
+            says=damage.proved(results.findings),
+            inputs=distinct_inputs(results.findings).least,
+            open_inputs=damage.open_inputs(results.reasons),
+        )
+
+
+class Sighting(documents.Model):
+    """What was seen during a run that was interrupted, or that ended as `unknown`. It proves nothing.
+
+    - `episodes`: how many episodes differed from the standard at the last look.
+    - `since`: the plan with which they began to differ. It is empty if no fault had begun by then.
+    - `hung_in`: the first plan after which the application was hung. It is empty if there is none.
+    """
+
+    episodes: int = 0
+    since: str = ""
+    hung_in: str = ""
+
+    @property
+    def says(self) -> str:
+        """It in words; empty if nothing was seen."""
+        parts = []
+        if self.episodes:
+            when = f"since {self.since}" if self.since else "beginning before any fault"
+            parts.append(f"{counted(self.episodes, 'episode')} differed from the standard, {when}")
+        if self.hung_in:
+            parts.append(f"the application hung in {self.hung_in}")
+        return ", and ".join(parts)
+
+
 class Outcome(documents.Model):
     """The result of one case of a campaign.
 
@@ -79,7 +129,9 @@ class Outcome(documents.Model):
     - `skipped_by`: what caused the case to be skipped, if that is known.
     - `verdict`: the verdict of the case's run. It is empty if the case was not run.
     - `proof`: what that verdict relies on: Kafka's internal topics too (`full`), or only the `client-protocol`.
-    - `found`: the first finding or reason in a few words, with the name of its cause.
+    - `found`: the case's findings in a few words, or else its first reason, with the names of the causes.
+    - `damage`: all that the case's run has proved or left open. It is null if the run was valid, and in files of
+      releases before 0.7.0.
     - `classes`: the classes of the case's findings, and the kinds of its reasons.
     - `says`: the full text of the findings and reasons with their advice, or why the case was skipped.
     - `issue`: the known gap in Kafka's protocol that the case has shown.
@@ -105,6 +157,7 @@ class Outcome(documents.Model):
     verdict: str = ""
     proof: Proof = "full"
     found: str = ""
+    damage: RunDamage | None = None
     classes: list[str] = Field(default=[])
     says: list[str] = Field(default=[])
     issue: str = ""
@@ -131,7 +184,8 @@ class Outcome(documents.Model):
             "headline": results.headline,
             "verdict": results.verdict,
             "proof": results.proof,
-            "found": next((_in_short(each) for each in every if isinstance(each, Finding) or not results.findings), ""),
+            "found": damage.proved(results.findings) or _first_reason(results.reasons),
+            "damage": RunDamage.of(results),
             "classes": sorted({each.cls if isinstance(each, Finding) else each.kind for each in every}),
             "says": [*(each.summary for each in every), *what_to_do(results)],
             "command": results.command,
@@ -155,16 +209,20 @@ class Outcome(documents.Model):
         """Its headline, or else its status in words."""
         return self.headline or _WORDS.get(self.status, self.status) + f" by {self.skipped_by}" * bool(self.skipped_by)
 
+    @property
+    def extent(self) -> str:
+        """What was found, beside the inputs that its run has left open."""
+        open_inputs = self.damage.open_inputs if self.damage and self.is_wrong else 0
+        still_open = damage.still_open(open_inputs, beside_damage=self.status == "failed")
+        return "; ".join(filter(None, (self.found, still_open)))
 
-def _in_short(found: Finding | Reason) -> str:
-    if isinstance(found, Reason):
-        said = f"unknown: {found.kind}"
-    else:
-        inputs = f" from {counted(found.inputs, 'input')}" if found.inputs else ""
-        is_of_episodes = any(sample.get("episode", {}).get("steps") for sample in found.samples)
-        size = f"in {counted(found.size, 'episode')}" if is_of_episodes else f"× {found.size:,}"
-        said = found.affected or f"{found.cls} {size}{inputs}"
-    return said + (f" ({'in part ' * found.cause.is_partial}{found.cause.name})" if found.cause else "")
+
+def _first_reason(reasons: Sequence[Reason]) -> str:
+    first = min(reasons, key=lambda reason: not reason.cause, default=None)
+    if first is None:
+        return ""
+    cause = f" ({'in part ' * first.cause.is_partial}{first.cause.name})" if first.cause else ""
+    return f"unknown: {first.kind}{cause}"
 
 
 class CampaignRecord(documents.Model):
@@ -174,13 +232,14 @@ class CampaignRecord(documents.Model):
     - `kind`: the kind of campaign: `battery`, `exploration`, `matrix`, `soak`, `hunt`, or `campaign` for a strategy of
       your own.
     - `name`: the name of the scenario or, for a hunt, the Kafka release.
-    - `result`: `passed`, `failed`, `undecided` or `incomplete`. The last means that nothing was found, but not every
-      case was tried.
+    - `result`: `passed`, `failed`, `undecided` or `incomplete`. The last means that no run has proved any damage,
+      but not every case was tried.
     - `headline`: one line with the result, what was found, and the numbers of cases.
     - `is_over`: whether the campaign ran to its end, without being interrupted or stopped.
     - `outcomes`: the outcome of each case, by its id.
     - `unexplained`: the runs that were not valid, but that no single case explains.
     - `examining`: the runs with findings that still have to be explained, or repeated with no other run active.
+    - `sightings`: in a battery, what was seen during each run that has no verdict, by the run's folder.
     - `cases_of`: for each shared run, the cases that were started in it.
     - `does`: in a battery, what each plan does, in one sentence.
     - `is_quick`: whether it is a battery with `--quick`.
@@ -209,6 +268,7 @@ class CampaignRecord(documents.Model):
     outcomes: dict[str, Outcome] = Field(default={})
     unexplained: list[Outcome] = Field(default=[])
     examining: list[Outcome] = Field(default=[])
+    sightings: dict[str, Sighting] = Field(default={})
     cases_of: dict[str, list[str]] = Field(default={})
     does: dict[str, str] = Field(default={})
     is_quick: bool = False
@@ -232,6 +292,18 @@ class CampaignRecord(documents.Model):
         return sorted((each for each in every if each.is_wrong), key=lambda each: each.status != "failed")
 
     @property
+    def unsettled(self) -> dict[str, Sighting]:
+        """The sightings that still matter, since no other run has decided their plans."""
+        decided = {case for case, outcome in self.outcomes.items() if outcome.status in ("passed", "failed")}
+
+        def is_settled(sighting: Sighting) -> bool:
+            plans = {sighting.since, sighting.hung_in} - {""}
+            return self.result == "passed" or (bool(plans) and plans <= decided)
+
+        sightings = self.sightings.copy()  # the threads of runs add to them
+        return {run: sighting for run, sighting in sightings.items() if not is_settled(sighting)}
+
+    @property
     def unit(self) -> str:
         """What its cases are called."""
         units = {"battery": "plan", "soak": "run", "hunt": "run"}
@@ -252,15 +324,12 @@ class CampaignRecord(documents.Model):
         if self.unexplained or self.examining:  # no kind of campaign passes with these
             result, found = None, ""
         counts = Counter(each.result if each.status == "skipped" else each.status for each in self.outcomes.values())
-        kinds = [alike[0] for alike in grouped((tuple(each.classes), each) for each in self.wrong).values()]
-        # In a shared run, a later case may have added to what began during this one.
-        told = [f"{each.found or each.headline} {'first ' * bool(each.shared)}in {each.case}" for each in kinds]
-        failed = told[: sum(each.status == "failed" for each in kinds)]
-        failed += [f"the requests break the rule {each.name}" for each in self.lints if not each.waived]
-        self.result = result or ("failed" if failed else "undecided" if told else "passed")
+        failed = [outcome for outcome in self.wrong if outcome.status == "failed"]
+        broken_rules = [f"the requests break the rule {lint.name}" for lint in self.lints if not lint.waived]
+        self.result = result or ("failed" if failed or broken_rules else "undecided" if self.wrong else "passed")
         if self.result == "passed" and (counts["open"] or not self.is_over or not (result or counts["passed"])):
             self.result = "incomplete"
-        found = found or ", and ".join((failed or told)[:_TOLD_MAX]) or "nothing was found"
+        found = found or self._what_was_found(failed, broken_rules)
         totals = [f"{counted(counts.pop('passed', 0), self.unit)} passed"]
         totals += [f"{count} {_WORDS.get(what, what)}" for what, count in sorted(counts.items())]
         if not_aimed := sum(bool(each.not_aimed) for each in self.outcomes.values()):
@@ -268,8 +337,58 @@ class CampaignRecord(documents.Model):
         narrower = f" ({BY_PROTOCOL})" * any(each.proof == "client-protocol" for each in self.outcomes.values())
         self.headline = f"{self.result.upper()}: {found}; {', '.join(totals)}{narrower}"
 
+    def _what_was_found(self, failed: Sequence[Outcome], broken_rules: Sequence[str]) -> str:
+        if self.result == "passed" and not self.wrong:
+            return "nothing was found"
+        seen = list(dict.fromkeys(sighting.says for sighting in self.unsettled.values()))
+        if failed or broken_rules:
+            parts = [_told(failed, broken_rules), _still_open(self.wrong)]
+            parts += [f"in a run without a verdict, {says}" for says in seen]
+        else:
+            is_hung = any("stalled" in outcome.classes for outcome in self.wrong)
+            lacks_verdict = bool(seen) or is_hung or not self.wrong or not self.is_over
+            parts = [NO_VERDICT * lacks_verdict, _told(self.wrong, ()), _still_open(self.wrong), *seen]
+        return "; ".join(filter(None, parts))
+
+
+def _by_run(outcomes: Sequence[Outcome]) -> list[list[Outcome]]:
+    """Return the outcomes of each run. One without `damage` tells only its own part, so it stands alone."""
+    keyed = (
+        (outcome.run if outcome.damage and outcome.run else index, outcome) for index, outcome in enumerate(outcomes)
+    )
+    return list(grouped(keyed).values())
+
+
+def _told(outcomes: Sequence[Outcome], broken_rules: Sequence[str]) -> str:
+    """Describe the first runs that differ in their classes, and count the damaged inputs of the others."""
+    runs = _by_run(outcomes)
+    by_classes = grouped((frozenset(cls for outcome in run for cls in outcome.classes), run) for run in runs)
+    described = [alike[0] for alike in by_classes.values()][:_TOLD_MAX]
+    told = [*map(_describe_run, described), *broken_rules][:_TOLD_MAX]
+    others = [run[0].damage for run in runs if run not in described]
+    if inputs := [other.inputs for other in others if other and other.inputs]:
+        more = counted(sum(inputs), "more input|inputs is|are damaged")
+        told.append(f"at least {more} in {counted(len(inputs), 'other run')}")
+    return ", and ".join(told)
+
+
+def _describe_run(outcomes: Sequence[Outcome]) -> str:
+    first = outcomes[0]
+    found = first.found or first.headline
+    if first.shared and first.status == "failed" and first.damage:
+        found = first.damage.says or found
+    kinds = grouped((tuple(outcome.classes), outcome.case) for outcome in outcomes if outcome.shared)
+    cases = " and ".join(alike[0] for alike in kinds.values())
+    # In a shared run, a later case may have added to what began during this one.
+    return f"{found} first in {cases}" if cases else f"{found} in {first.case}"
+
+
+def _still_open(outcomes: Sequence[Outcome]) -> str:
+    inputs = sum(first.damage.open_inputs for first, *_ in _by_run(outcomes) if first.damage)
+    return damage.still_open(inputs, beside_damage=any(outcome.status == "failed" for outcome in outcomes))
+
 
 def read(folder: Path) -> CampaignRecord:
     """Read the campaign.json of a folder. Raises BadInput when it is missing, damaged or too new."""
-    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="a campaign writes it", older=[1])
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="a campaign writes it", older=[1, 2])
     return documents.parse(folder / FILE, raw | {"schema_version": SCHEMA_VERSION}, TypeAdapter(CampaignRecord))

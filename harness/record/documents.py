@@ -17,6 +17,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 5  reasons' `code`, `partitions`, `first_at`, `last_at`; checks' `not_recorded`
                 6  findings' `ranges`, `reproduced`; `proof`; causes' `advice` (older results get today's advice)
                 7  limits' `kind`; samples' `episode`
+                8  reasons' `inputs`
     tables      9  timestamps of batches and states, without which markers are matched by order alone;
                    states.parquet as a folder
                 10 `transaction_index`, `store_history`, `uncommitted`; `ranges`, `indexed`, `expired` in collect.json
@@ -28,6 +29,8 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 3  stores' keys and traits
                 4  a model's `deleted`
                 5  `episodes`
+    campaign    2  `limits`, `does`, `is_quick`, `repeats`, `seeds`, `kafka`
+                3  `sightings`; outcomes' `damage`
     hunt.json   2  signatures made of codes
                 3  `existing`, `tiered`
     matrix      2  `status`, `shard`
@@ -43,6 +46,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 2  `limits`, `window`
                 3  reasons as in results 5
                 4  findings as in results 6
+                5  reasons as in results 8
 
 A run of 1034e51 has neither the coordinators' log nor numbered events. So `acknowledged`, `coordinator`, `history` and
 `protection` are not judged, although it can be valid. `offsets` relies on headers and commit metadata there, and covers

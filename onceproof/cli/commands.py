@@ -137,7 +137,7 @@ def run_folder(folder: Path, *, or_examination: bool = False) -> None:
 
 def print_results(results: Results, run: StoredRun | None = None) -> None:
     """Print a verdict with its findings, its reasons and the counts; with its `run`, also the late requests."""
-    from onceproof.harness.record import episode_text, reason_codes
+    from onceproof.harness.record import damage, episode_text, reason_codes
     from onceproof.report import story
 
     colours = {"valid": "green", "unknown": "yellow", "invalid": "red"}
@@ -146,6 +146,8 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
     )
     said = f"[bold {colours[results.verdict]}]{headline}[/]  ({expectation})"
     terminal.console().print(said, soft_wrap=True)
+    if extent := damage.line(results):
+        say(f"  {extent}")
     for finding in results.findings:
         say(f"  {finding.line}")
         if run and (late := story.Story.of(run, finding).late_request):

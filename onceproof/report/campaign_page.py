@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 from onceproof.harness.base import files
 from onceproof.harness.base.text import shown
-from onceproof.harness.record.campaign import CampaignRecord, Outcome
+from onceproof.harness.record.campaign import NO_VERDICT, CampaignRecord, Outcome
 from onceproof.report import junit as junit_xml
 from onceproof.report import pages
 from onceproof.report.table import Link, Row, Table
@@ -60,19 +60,22 @@ def cells(outcome: Outcome) -> tuple[str, ...]:
     """Return an outcome as a row of texts."""
     remarks = filter(None, (*outcome.says, outcome.not_aimed, _WITHOUT_SESSION * outcome.without_session))
     recovery = "" if outcome.recovery_s is None else f"{outcome.recovery_s:.1f} s"
-    return outcome.case, outcome.result, outcome.found or "; ".join(remarks), recovery
+    return outcome.case, outcome.result, outcome.extent or "; ".join(remarks), recovery
 
 
 def junit(record: CampaignRecord) -> str:
-    """Return a test case for each case, each run that no case explains and each lint, as XML."""
+    """Return a test case for each case, each run that no case explains, each sighting and each lint, as XML."""
 
     def case(name: str, each: Outcome) -> junit_xml.Case:
         skipped = "" if each.status == "passed" or each.is_wrong else ": ".join([each.result, *each.says])
         text = "\n".join([*each.says, each.command])
-        return junit_xml.Case(name=name, failure=each.result * each.is_wrong, text=text, skipped=skipped)
+        failure = "; ".join(filter(None, (each.result, each.extent))) if each.is_wrong else ""
+        return junit_xml.Case(name=name, failure=failure, text=text, skipped=skipped)
 
     cases = [case(name, each) for name, each in record.outcomes.items()]
     cases += [case(each.run, each) for each in (*record.unexplained, *record.examining)]
+    for run, sighting in record.unsettled.items():
+        cases.append(junit_xml.Case(name=f"seen in {run}", failure=f"{NO_VERDICT}; {sighting.says}"))
     cases += [junit_xml.Case(name=f"lint {e.name}", failure=e.says, skipped=e.waived) for e in record.lints]
     return junit_xml.junit(record.name, cases)
 

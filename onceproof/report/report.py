@@ -11,7 +11,7 @@ from typing import Any
 
 from onceproof.harness.base import files
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.record import examination, manifest, own_errors
+from onceproof.harness.record import damage, examination, manifest, own_errors
 from onceproof.harness.record.events import (
     ClientFailed,
     FaultBegins,
@@ -67,6 +67,7 @@ def _of_run(run: StoredRun) -> str:
         .get_template("report.html.j2")
         .render(
             results=judged,
+            damage=damage.line(judged),
             counts=run.shown(judged.counts),
             lacks_transactions=run.lacks_transactions,
             about=scenario.about.strip(),
@@ -193,4 +194,5 @@ def _case(results: Results) -> Case:
         return Case(name=results.name)
     lines = [finding.line for finding in results.findings]
     lines += [reason.line for reason in results.reasons]
-    return Case(name=results.name, failure=results.expectation, text="\n".join(lines))
+    failure = "; ".join(filter(None, (results.expectation, damage.line(results))))
+    return Case(name=results.name, failure=failure, text="\n".join(lines))

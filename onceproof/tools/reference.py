@@ -121,6 +121,8 @@ _DOCUMENTS: Mapping[str, type] = {
     "A check": results.CheckResult,
     "`battery`, and campaign.json": campaign.CampaignRecord,
     "An outcome": campaign.Outcome,
+    "The damage of a run": campaign.RunDamage,
+    "A sighting": campaign.Sighting,
     "The habits of workers": campaign.Habits,
     "`matrix` (a list)": Cell,
     "`soak`": documents.SoakDocument,

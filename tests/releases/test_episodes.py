@@ -97,3 +97,12 @@ def test_a_run_with_an_invariant_or_several_programs_has_the_same_verdict(spark,
 def test_the_recorded_run_of_episodes_is_valid(spark, unpack, release):
     results = onceproof.verify(unpack(release) / "tests/mutants/runs/episodes")
     assert (results.verdict, results.classes["lost"]) == ("valid", "by the model")
+
+
+@pytest.mark.parametrize("project", ["requests"], indirect=True)
+def test_the_report_of_an_old_run_counts_its_damage_in_inputs(project):
+    run = failed_run(project)
+    [lost] = onceproof.read_results(run).findings
+    assert main.main(["verify", "--report-only", str(run)]) in (0, 1)
+    for name in ("report.html", "junit.xml"):
+        assert f"{lost.inputs} inputs are lost, in {lost.count} episodes (dual-write)" in (run / name).read_text()

@@ -16,7 +16,7 @@ BLIND_SPOT = Limit(kind="blind-spot", says="the table seats was not compared")
 
 def pass_with(folder, *limits):
     journal = Journal.open(folder, "battery", resume=True, say=lambda _: None)
-    journal.take_run("run", SimpleNamespace(lints=None, limits=limits))
+    journal.take_run("run", SimpleNamespace(verdict="valid", lints=None, limits=limits))
     journal.record.is_over = True
     journal.add(campaign.Outcome(case="no-faults", status="passed", verdict="valid"))
     return journal.record

@@ -334,7 +334,7 @@ def test_a_battery_that_was_stopped_is_incomplete(paper, monkeypatch, capsys):
     monkeypatch.setattr(paper, "begin", lambda plans: (plain(plans), (paper.folder / "stop").touch()))
     command = ["battery", str(APP), "--quick", f"--runs={paper.folder}"]
     assert main(command) == 0
-    assert capsys.readouterr().out.splitlines()[-1].startswith("INCOMPLETE: nothing was found; 1 plan passed, ")
+    assert capsys.readouterr().out.splitlines()[-1].startswith("INCOMPLETE: there is no verdict; 1 plan passed, ")
     monkeypatch.setattr(paper, "begin", plain)
     assert main([*command, "--resume"]) == 0
 

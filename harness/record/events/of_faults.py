@@ -162,6 +162,8 @@ class Noted(FaultEvent):
 
 
 EPISODES_DIFFER = "episodes-differ"  # noted when they do so after a fault, with the `inputs` that were sent by then
+# Noted whenever the number of differing `episodes` changes, with the last fault that has begun, or an empty one.
+EPISODES_SEEN = "episodes-seen"
 TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few brokers for any write
 
 

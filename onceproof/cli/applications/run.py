@@ -21,6 +21,7 @@ from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
 
 if TYPE_CHECKING:
+    from onceproof.harness.record.results import Results
     from onceproof.suite.execution.finished_run import FinishedRun, Line
     from onceproof.suite.execution.runner import Runner
 
@@ -185,7 +186,7 @@ def command(options: argparse.Namespace) -> int:
     if skipped and not machine.alone(options):
         commands.say(f"skipped: {', '.join(whole[path].name for path in skipped)}")
     machine.write_json(options, [asdict(each) for each in judged])
-    machine.write_summary(options, _summary(lines))
+    machine.write_summary(options, _summary(lines, [run.results for run in judged]))
     return max((commands.status(each.results) for each in judged), default=commands.AS_EXPECTED)
 
 
@@ -207,20 +208,24 @@ def _met(lines: Sequence[Line]) -> str:
     return f"{sum(line.as_expected for line in lines)} of {len(lines)} runs as expected"
 
 
-def _summary(lines: Sequence[Line]) -> machine.Summary:
+def _summary(lines: Sequence[Line], results: Sequence[Results]) -> machine.Summary:
+    from onceproof.harness.record import damage
+
+    headlines = list(map(damage.headline, results))
     return machine.Summary(
-        headline=lines[0].headline if len(lines) == 1 else _met(lines),
+        headline=headlines[0] if len(lines) == 1 else _met(lines),
+        badge=lines[0].headline if len(lines) == 1 else "",
         good=all(line.as_expected for line in lines),
         heads=("scenario", "seed", "verdict", "expectation", "faults", "seconds"),
         rows=[
             (
                 line.scenario,
                 str(line.seed),
-                line.headline,
+                headline,
                 line.expectation,
                 ", ".join(line.faults),
                 f"{line.seconds:.0f}",
             )
-            for line in lines
+            for line, headline in zip(lines, headlines, strict=True)
         ],
     )

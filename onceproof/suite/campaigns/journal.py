@@ -102,9 +102,15 @@ class Journal:
         self.record.runs += 1
         return self.record.seed * 1000 + self.record.runs
 
+    def take_verdict(self, run: str, results: Results) -> None:
+        """Let the verdict of the run with this folder replace what was seen during it, unless it is `unknown`."""
+        if results.verdict != "unknown":
+            self.record.sightings.pop(run, None)
+
     def take_run(self, run: str, results: Results) -> None:
         """Keep the lints, the waivers, the blind spots and the notes of the run with this folder."""
         record = self.record
+        self.take_verdict(run, results)
         known = {each.name for each in record.lints}
         record.lints += [each for each in results.lints or () if self.heeds_lints and each.name not in known]
         record.add_limits(results.limits)
@@ -114,6 +120,7 @@ class Journal:
 
     def examine(self, outcome: Outcome) -> None:
         """Save a finding that further runs are to explain or confirm, so that no interruption loses it."""
+        self.record.sightings.pop(outcome.run, None)
         self.record.examining.append(outcome)
         self.save()
 

@@ -27,6 +27,7 @@ from onceproof.suite.campaigns.battery import earlier, opening, page, plans, sha
 from onceproof.suite.campaigns.battery.course import Course, plans_by_fault
 from onceproof.suite.campaigns.battery.page import Battery
 from onceproof.suite.campaigns.battery.plans import ABORTED, NO_FAULTS
+from onceproof.suite.campaigns.battery.sightings import Sightings
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Job, Journal, Outcome, Runner, Runs, Say
 from onceproof.suite.campaigns.description import Description
 from onceproof.suite.campaigns.shared_runs.by_verdict import ByVerdict
@@ -208,6 +209,11 @@ class BatteryStrategy:
         cases = self._cells.cells_of.get(name)
         alone = [self._plans[plan] for plan, (scenario, _) in self._jobs.items() if scenario.name == name]
         self.course.follow(run, cases or alone, is_shared=cases is not None)
+        if cases is None:
+            plan_ids = {fault.id: case.id for case in alone for fault in run.plan.faults}
+        else:
+            plan_ids = {fault: case.id for fault, case in plans_by_fault(run, cases).items()}
+        run.history.listen(Sightings(record, run.folder.name, plan_ids).note)
         is_opening = cases is not None and record.habits is None
         run.steering = Steering(
             stops_early=self.journal.first or not record.wrong,

@@ -205,7 +205,7 @@ class Explorer:
         cell.status, cell.says, cell.run, cell.fault = status, says, trial.folder.name, met.fault
         cell.recovery_s = met.outcome.recovery_s if met.outcome and not met.missing else None
         cell.classes = sorted({each.cls for each in trial.results.findings}) if status in ("unsafe", "hole") else []
-        found = {"found": trial.outcome.found} if status in exploration.FAILED else {}
+        found = {"found": trial.outcome.found, "damage": trial.outcome.damage} if status in exploration.FAILED else {}
         self.journal.add(cell.outcome.model_copy(update=found), quietly=True)
 
     def _run(self, chosen: Sequence[Case]) -> Trial:

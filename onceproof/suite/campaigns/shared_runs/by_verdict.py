@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from onceproof.harness.model.plans import traits
+from onceproof.harness.record.campaign import RunDamage
 from onceproof.harness.record.results import Finding, Reason, decide
 from onceproof.suite.campaigns.campaign import Campaign, Case, Outcome
 from onceproof.suite.campaigns.shared_runs.trials import CellOutcome, Trial
@@ -74,6 +75,7 @@ class ByVerdict:
         outcome = Outcome.of(
             met.cell.id,
             results,
+            damage=RunDamage.of(trial.results),
             run=trial.folder.name,
             fault=met.fault,
             command=self.campaign.runner.repeat_command(*self.campaign.job(met.cell)),

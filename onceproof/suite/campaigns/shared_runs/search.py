@@ -98,6 +98,7 @@ class Search:
         """Save and say what a shared run has found, before the case behind it is looked for."""
         journal, results = self._journal, trial.results
         journal.record.cases_of[trial.folder.name] = [each.cell.id for each in trial.met]
+        journal.take_verdict(trial.folder.name, results)
         if results.findings:
             journal.examine(trial.outcome)
         journal.say(f"{counted(len(trial.met), journal.record.unit)} in one run: {results.headline}")

@@ -96,7 +96,7 @@ class SoakStrategy:
     def _write(self) -> None:
         self.soak.write(self.journal.folder)
         if self.soak.held:  # a few runs may be unknown
-            self.journal.record.conclude("passed", "nothing was found")
+            self.journal.record.conclude("passed", "nothing was found" * self.journal.record.is_over)
 
 
 def _name(scenario: str, seed: int) -> str:
