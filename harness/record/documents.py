@@ -24,6 +24,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                    collect.json; `indexed` in an audit's logs.json
                 12 `header` of the load; each Fetch that goes back is in `requests`, with `rewoundFrom`
                    `copies` and `episode_effects`, beside a standard.json of version 1
+                13 `episode_outputs` in place of `episode_effects`, beside a standard.json of version 2
     pipeline    2  HTTP endpoints and files as sinks
                 3  stores' keys and traits
                 4  a model's `deleted`

@@ -24,8 +24,8 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 12
-READ_AS_THEY_ARE = (7, 8, 9, 10, 11, SCHEMA_VERSION)  # each version has columns or keys that older tables lack
+SCHEMA_VERSION = 13
+READ_AS_THEY_ARE = (7, 8, 9, 10, 11, 12, SCHEMA_VERSION)  # each version has columns or keys that older tables lack
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _ROWS_WRITTEN_AT_ONCE = 8_192
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
@@ -139,7 +139,17 @@ COPIES = _table(
     "in_order boolean",
     "ending string, status int, retried boolean",
 )
-# This table has the rows and records of a run with episodes. `episode` is -1 for those that belong to no single one.
+# This table has the rows and records of a run with episodes as they were read, but without secrets. It is the file
+# `tables/episodes/outputs.parquet`. `content` is a JSON object with the columns of a row, or with the `key`, `value`
+# and `headers` of a record. `position` counts the rows of the file. Only a record has a `partition` and an `offset`,
+# and only a response has a `mark`, which stands for the episode of its request. `backdrop` is true for what a fault
+# put there before the first input, which belongs to no episode.
+EPISODE_OUTPUTS = _table(
+    "episode_outputs",
+    "output string, position bigint, partition int, offset bigint, mark bigint, backdrop boolean, content string",
+)
+# Release 0.6.0 stored this table in place of `episode_outputs`. It has the rows and records after they were masked.
+# `episode` is -1 for those that belong to no single episode.
 # `content` and `key` are JSON objects with the text of each field, in which the samples' ids are restored and generated
 # ids and times are hidden. `nth` is the place of a record among those of its key and episode, or 0 for a row. If
 # `output` is empty, `content` has the fields in which one generated id occurs. Only the records of an episode have
