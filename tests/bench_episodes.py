@@ -1,112 +1,187 @@
-"""How long a verdict of episodes takes beside that of a query over the same inputs, and how it grows.
+"""How long a run with episodes takes from its last output to its verdict, in this checkout and in that of 0.6.0.
 
-    python -m tests.bench_episodes FOLDER            exit status 1 if a target is missed
-    python -m tests.bench_episodes FOLDER --make     only writes the runs, which needs no Spark
+    python -m tests.bench_episodes FOLDER EARLIER_CHECKOUT        exit status 1 if a target is missed
 
-It writes a right run of each size (`made_episodes`), unless FOLDER has it. The runs are then judged in turns, each in a
-process of its own that has judged it once before. Memory is the peak of that process and its JVM over all verdicts.
+Each checkout needs its `.venv`. Both write a valid run of each size (`made_episodes`), unless FOLDER has it. Each
+measurement is a new process whose Spark has started, as it has by the end of a run's load. The time is that of keeping
+and storing the decoded outputs, of the outcome that decides on a control run, and of the verdict. The memory is the
+peak of the Python process, without Spark's JVM and workers.
 """
 
 import json
+import resource
+import shutil
 import statistics
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
-from dataclasses import asdict
+from collections import Counter, defaultdict
+from contextlib import contextmanager
+from itertools import islice
 from pathlib import Path
+from types import SimpleNamespace
 
-from onceproof.bench import baselines
-
+TINY = 3_000
 SMALL = 150_000
 LARGE = 10 * SMALL
-TURNS = 3
-_THIS_PROGRAM = (sys.executable, "-m", "tests.bench_episodes")
-_MAKING_S = 1_800
+TURNS_OF_TINY = 3
+_RECORDS_OF_A_READ = 30_000
+_DEADLINE_S = 1_800
+_TESTS = Path(__file__).absolute().parent
 
 
 def say(line):
     print(line, flush=True)  # noqa: T201
 
 
-def write(folder):
-    from tests import made_episodes
+class Clock:
+    """The seconds of each phase."""
 
-    reading = made_episodes.write(folder, int(folder.name))
-    (folder / "reading.json").write_text(json.dumps(asdict(reading)))
+    def __init__(self):
+        self.seconds = Counter()
+
+    @contextmanager
+    def phase(self, name):
+        began = time.monotonic()
+        yield
+        self.seconds[name] += time.monotonic() - began
 
 
-def make(folder):
-    for size in (SMALL, LARGE):
-        measured = folder / str(size) / "reading.json"
-        if not measured.exists():
-            subprocess.run([*_THIS_PROGRAM, measured.parent, "--write"], check=True, timeout=_MAKING_S)
-        reading = json.loads(measured.read_text())
-        say(
-            f"before the verdict, {size:,} records: read as effects in {reading['read_s']:.1f} s, stored in "
-            f"{reading['write_s']:.1f} s; {reading['processor_s']:.1f} s of processor time, and "
-            f"{reading['added_mb']:,.0f} MB besides the records"
+def _reads(folder):
+    """Yield the partition, the offsets and the decoded records of each read of the topic."""
+    with (folder / "records.jsonl").open() as lines:
+        while some := list(islice(lines, _RECORDS_OF_A_READ)):
+            read = defaultdict(lambda: ([], []))
+            for partition, offset, record in map(json.loads, some):
+                read[partition][0].append(offset)
+                read[partition][1].append(record)
+            yield from ((partition, *of_partition) for partition, of_partition in read.items())
+
+
+def _store(folder, run, program, described, clock):
+    """Do what `EpisodeConduct.store` does, by the objects of a live run. Only the cluster is left out."""
+    from onceproof.harness.episodes import promises
+    from onceproof.harness.record import history
+    from onceproof.run.episodes.run_effects import FinalLook, RunEffects
+
+    context = SimpleNamespace(
+        plan=SimpleNamespace(scenario=described),
+        workers=SimpleNamespace(processes=SimpleNamespace(schema_registry="")),
+        history=SimpleNamespace(events=lambda: history.Events([])),
+    )
+    given = {"renaming": program.renaming, "promises": promises.of_scenario(described)}
+    effects = RunEffects(context, run, "local[*]", timestamp_ms=int(time.time() * 1000), **given)
+    effects.adopt(program.send_standard(), episodes=effects.episodes)
+    spool = effects.new_spool("totals")
+    for read in _reads(folder):
+        with clock.phase("keeping"):
+            spool.add(*read)
+    with clock.phase("storing and outcome"):
+        return effects.store(FinalLook(look=[spool.written("totals")], own_copies=program.copies))
+
+
+def _store_as_earlier(folder, run, program, described, clock):
+    """Do the same by the steps of release 0.6.0, whose method needs a cluster."""
+    from onceproof.harness.episodes import copies, evidence, outcome, promises, standard, words
+    from onceproof.harness.episodes.reading import EffectReader
+    from onceproof.harness.record.written import Written
+
+    steps = program.renaming.steps
+    promised = promises.of_scenario(described)
+    moments = program.send_standard()
+    reader = EffectReader(program.renaming, moments.before, promised, began_s=time.time())
+    measured = standard.of_moments(reader, moments, steps=len(steps), episodes=copies.first_of_load(len(steps)))
+    records = defaultdict(dict)
+    for partition, offsets, contents in _reads(folder):
+        with clock.phase("keeping"):
+            records[partition].update(zip(offsets, contents, strict=True))
+    with clock.phase("storing and outcome"):
+        items = [record for partition in sorted(records) for record in records[partition].values()]
+        places = [(partition, offset) for partition in sorted(records) for offset in records[partition]]
+        sent = program.copies + evidence.read_copies(sorted(run.glob("ledger/copies-*.parquet")))
+        look = [Written(name="totals", items=items, places=places)]
+        effects = reader.read(look, max(copy.episode + 1 for copy in sent))
+        summary = evidence.Summary(
+            first_id=program.renaming.first_id,
+            samples=list(map(words.of_step, steps)),
+            repeats_a_key=True,
+            standard=measured,
+            tables=[],
+            highest_ids=[],
         )
+        evidence.write(run / evidence.OF_RUN, summary, sent, effects)
+        return outcome.of_run(measured, promised, sent, effects)
 
 
-def serve(run):
-    """Judge a run for each line of stdin, and print the seconds."""
+def measure(folder):
+    """Print the seconds of each phase and the peak of memory, with the onceproof of this interpreter."""
+    import made_episodes
+
+    from onceproof.harness.episodes import evidence
+    from onceproof.harness.record import manifest
+    from onceproof.run import spark_warmup
     from onceproof.verifiers.judge import judge
 
-    for _ in sys.stdin:
-        began = time.monotonic()
+    run = folder / "measured"
+    shutil.rmtree(run, ignore_errors=True)
+    shutil.copytree(folder / "run", run)
+    described = made_episodes.description(int(folder.name))
+    spark_warmup.start_spark("local[*]", described)
+    spark_warmup.wait(_DEADLINE_S)
+    clock = Clock()
+    store = _store_as_earlier if evidence.SCHEMA_VERSION == 1 else _store
+    outcome = store(folder, run, made_episodes.Program(), described, clock)
+    with clock.phase("verdict"):
+        manifest.seal(run)
         results = judge(run)
-        seconds = time.monotonic() - began
-        assert results.verdict == "valid", (results.findings, results.reasons)
-        assert any(check.name in ("episodes", "model") and check.compared for check in results.checks)
-        say(seconds)
+    assert not outcome.differences, outcome.differences[0]
+    assert results.verdict == "valid", (results.findings, results.reasons)
+    [episodes] = (check for check in results.checks if check.name == "episodes")
+    assert episodes.compared["effects"] == int(folder.name)
+    peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / (1 << (20 if sys.platform == "darwin" else 10))
+    say(json.dumps({"seconds": clock.seconds, "peak_mb": peak_mb}))
 
 
-class Judge:
-    """The process that judges one run."""
+def write(folder):
+    import made_episodes
 
-    def __init__(self, stack, folder, size, kind):
-        command = [*_THIS_PROGRAM, folder / str(size) / kind, "--serve"]
-        self._process = stack.enter_context(
-            subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        )
-        self._peaks = stack.enter_context(baselines.peak(self._process.pid))
-        self._name = f"{kind}, {size:,} inputs"
-        self._seconds = []
-
-    def take_turn(self):
-        print(file=self._process.stdin, flush=True)
-        answer = self._process.stdout.readline()
-        if not answer:
-            raise SystemExit(f"{self._name}: the verdict failed")
-        self._seconds.append(float(answer))
-        say(f"{self._name}, verdict {len(self._seconds)}: {self._seconds[-1]:.1f} s")
-
-    @property
-    def warm_s(self):
-        return statistics.median(self._seconds[1:])
-
-    @property
-    def peak_mb(self):
-        return self._peaks[0]
-
-    def __str__(self):
-        return f"{self._name}: {self.warm_s:.1f} s, {self._seconds[0]:.1f} s with Spark's start, {self.peak_mb:,.0f} MB"
+    made_episodes.write(folder, int(folder.name))
 
 
-def main(folder):
-    make(folder)
-    with ExitStack() as stack:
-        query = Judge(stack, folder, SMALL, "query")
-        small = Judge(stack, folder, SMALL, "episodes")
-        large = Judge(stack, folder, LARGE, "episodes")
-        for judge in (query, small, large) * (TURNS + 1):
-            judge.take_turn()
-    say(f"{query}\n{small}\n{large}")
+class Checkout:
+    """A checkout, whose runs are in `folder`."""
+
+    def __init__(self, python, folder):
+        self._python = python
+        self._folder = folder
+
+    def measure(self, size):
+        """Return the seconds and the megabytes."""
+        if not (self._folder / str(size) / "records.jsonl").exists():
+            self._execute("--write", size)
+        measured = json.loads(self._execute("--measure", size))
+        seconds = sum(measured["seconds"].values())
+        phases = ", ".join(f"{name} {phase_s:.1f} s" for name, phase_s in measured["seconds"].items())
+        say(f"{self._folder.name}, {size:,} records: {seconds:.1f} s ({phases}), {measured['peak_mb']:,.0f} MB")
+        return seconds, measured["peak_mb"]
+
+    def _execute(self, action, size):
+        command = [self._python, "-P", _TESTS / "bench_episodes.py", action, self._folder / str(size)]
+        return subprocess.run(command, check=True, timeout=_DEADLINE_S, stdout=subprocess.PIPE, text=True).stdout
+
+
+def main(folder, earlier_checkout):
+    earlier = Checkout(earlier_checkout / ".venv/bin/python", folder / "earlier")
+    present = Checkout(sys.executable, folder / "present")
+    tiny = [(earlier.measure(TINY)[0], present.measure(TINY)[0]) for _ in range(TURNS_OF_TINY)]
+    earlier_tiny_s, tiny_s = map(statistics.median, zip(*tiny, strict=True))
+    _, small_mb = present.measure(SMALL)
+    earlier_large_s, _ = earlier.measure(LARGE)
+    large_s, large_mb = present.measure(LARGE)
     ratios = (
-        ("the time of episodes, by that of the query", small.warm_s / query.warm_s, 1.3),
-        ("the time of ten times as many", large.warm_s / small.warm_s, 11),
-        ("the memory of ten times as many", large.peak_mb / small.peak_mb, 1.3),
+        (f"the time of {LARGE:,} records, by that of the earlier release", large_s / earlier_large_s, 0.6),
+        (f"the memory of {LARGE:,} records, by that of {SMALL:,}", large_mb / small_mb, 1.2),
+        (f"the time of {TINY:,} records, by that of the earlier release", tiny_s / earlier_tiny_s, 1.0),
     )
     for name, ratio, target in ratios:
         say(f"{name}: {ratio:.2f} (target: {target}{', MISSED' if ratio > target else ''})")
@@ -114,5 +189,8 @@ def main(folder):
 
 
 if __name__ == "__main__":
-    action = {"--make": make, "--write": write, "--serve": serve}[sys.argv[2]] if sys.argv[2:] else main
-    sys.exit(action(Path(sys.argv[1]).resolve()))
+    if sys.argv[1] in ("--write", "--measure"):
+        sys.path.append(str(_TESTS))  # not its parent, which would bring this checkout's onceproof
+        {"--write": write, "--measure": measure}[sys.argv[1]](Path(sys.argv[2]))
+    else:
+        sys.exit(main(*(Path(argument).absolute() for argument in sys.argv[1:])))

@@ -1,32 +1,27 @@
-"""Write two valid runs with the same inputs and outputs, without a cluster: one with episodes, and one with a query.
+"""Write a valid run with episodes without a cluster, up to the moment at which it stores its outputs.
 
-The program keeps a total for each key, as that of `bench_state` does. It writes the new total after each input, and
-commits its offsets without a transaction. Topics have one replica.
+The program keeps a total for each key. It writes the new total after each input, and commits its offsets without a
+transaction. Topics have one replica. This file also works with release 0.6.0, for the baseline of `bench_episodes`.
+
+    FOLDER/run/             the run, without tables/episodes and without a manifest
+    FOLDER/records.jsonl    the partition, the offset and the content of each output
 """
 
 import json
-import os
-import shutil
-import time
 from collections import Counter
-from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
-import psutil
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from onceproof.bench import baselines
-from onceproof.harness.base.memory import resident_mb
-from onceproof.harness.episodes import copies, evidence, promises, standard, words
+from onceproof.harness.episodes import copies, standard
 from onceproof.harness.episodes.fields import Step
-from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
-from onceproof.harness.record import history, manifest, tables
+from onceproof.harness.record import history, tables
 from onceproof.harness.record.written import Written
 
 _SAMPLES = Path(__file__).parent / "mutants" / "orders.jsonl"
@@ -40,57 +35,47 @@ _OUTPUT = f"{_PREFIX}-totals"
 _OFFSETS = "__consumer_offsets"
 _BROKER = "broker1"
 _PLAIN = {"producer_id": -1, "producer_epoch": -1, "transactional": False, "fate": "visible"}
-_QUERY = "SELECT key, sum(cast(get_json_object(value, '$.cents') AS bigint)) AS total FROM inputs GROUP BY key"
-_DESCRIBED = {
-    "episodes": {"inputs": {"input": {"samples": str(_SAMPLES), "rename": _RENAME}}},
-    "query": {"model": {"sql": _QUERY, "compare": "final-per-key"}},
-}
+_COPIES_OF_A_PART = 10_000
 
 
-@dataclass(frozen=True, kw_only=True)
-class Reading:
-    """What it took to read the outputs as effects and to store them. `added_mb` is without the decoded records."""
-
-    read_s: float
-    write_s: float
-    processor_s: float
-    added_mb: float
-
-
-def write(folder: Path, inputs: int) -> Reading:
-    """Write the runs `episodes` and `query` into a new folder."""
-    program = _Program()
-    moments = program.run(inputs)
-    described = _scenario("episodes", inputs)
-    reading = _store_effects(folder / "episodes", program, moments, promises.of_scenario(described))
-    _write_inputs(folder / "query", program)
-    _write_logs(folder / "query", program)
-    _write_history(folder / "query", program)
-    shutil.copytree(folder / "query", folder / "episodes", dirs_exist_ok=True)
-    for kind in _DESCRIBED:
-        described = _scenario(kind, inputs)
-        (folder / kind / "plan.json").write_text(plan.make(described, 1).to_json())
-        pipeline_file.write(described.pipeline.of_run(_PREFIX), folder / kind)
-        _write_outputs(folder / kind, program, has_contents=kind == "query")
-        manifest.seal(folder / kind)
-    return reading
+def write(folder: Path, inputs: int) -> None:
+    """Write both into a new folder."""
+    program = Program()
+    program.send_standard()
+    own = len(program.copies)
+    program.send_load(inputs)
+    run = folder / "run"
+    _write_inputs(run, program)
+    _write_logs(run, program)
+    _write_history(run, program)
+    _write_outputs(run, program)
+    for part, first in enumerate(range(own, len(program.copies), _COPIES_OF_A_PART)):
+        rows = map(vars, program.copies[first : first + _COPIES_OF_A_PART])
+        tables.write_rows(rows, tables.COPIES, run / f"ledger/copies-{part:05}.parquet")
+    described = description(inputs)
+    (run / "plan.json").write_text(plan.make(described, 1).to_json())
+    pipeline_file.write(described.pipeline.of_run(_PREFIX), run)
+    with (folder / "records.jsonl").open("w") as file:
+        for place, record in zip(program.places, program.outputs, strict=True):
+            print(json.dumps([*place, record]), file=file)
 
 
-def _scenario(kind, inputs):
-    common = {
-        "name": kind,
+def description(inputs):
+    content = {
+        "name": "episodes",
         "about": "A total for each key, written without a cluster.",
         "app": {
             "command": ["true", "{bootstrap}", "{group}", "{topic:input}", "{topic:totals}"],
             "transactional": False,
         },
         "workload": {"workers": 1, "partitions": _PARTITIONS, "records": inputs, "observer": False},
+        "inputs": {"input": {"samples": str(_SAMPLES), "rename": _RENAME}},
         "outputs": {"totals": {}},
     }
-    return scenario.parse(common | _DESCRIBED[kind], where="made_episodes.py")
+    return scenario.parse(content, where="made_episodes.py")
 
 
-class _Program:
+class Program:
     """Its lists have an entry for each input, whose output has the same key, partition and offset."""
 
     def __init__(self):
@@ -102,20 +87,21 @@ class _Program:
         self.places = []
         self.ends = Counter()
 
-    def run(self, inputs):
+    def send_standard(self):
         steps = len(self.renaming.steps)
         before = self.look()
         for copy in copies.beginnings(steps, "burst"):
             self._process(copy)
         beginnings = self.look()
         self._process(copies.Copy(episode=copies.STANDARD, length=steps, mode="paced"))
-        moments = standard.Moments(before=before, beginnings=beginnings, whole=self.look())
-        load = copies.of_load(steps, 1, shortens=True, spreads=False)
+        return standard.Moments(before=before, beginnings=beginnings, whole=self.look())
+
+    def send_load(self, inputs):
+        load = copies.of_load(len(self.renaming.steps), 1, shortens=True, spreads=False)
         while left := inputs - len(self.values):
             copy = next(load)
             copy.length = min(copy.length, left)
             self._process(copy)
-        return moments
 
     def look(self):
         return [Written(name="totals", items=list(self.outputs), places=list(self.places))]
@@ -145,33 +131,6 @@ class _Program:
             self.ends[copy.partition] += 1
 
 
-def _store_effects(folder, program, moments, promised):
-    steps = program.renaming.steps
-    reader = EffectReader(program.renaming, moments.before, promised, began_s=time.time())
-    summary = evidence.Summary(
-        first_id=_FIRST_ID,
-        samples=list(map(words.of_step, steps)),
-        repeats_a_key=True,
-        standard=standard.of_moments(reader, moments, steps=len(steps), episodes=copies.first_of_load(len(steps))),
-        tables=[],
-        highest_ids=[],
-    )
-    look = program.look()
-    before_mb = resident_mb(psutil.Process())
-    with baselines.peak(os.getpid()) as peaks:
-        processor_began = time.process_time()
-        began = time.monotonic()
-        effects = reader.read(look, program.copies[-1].episode + 1)
-        read_at = time.monotonic()
-        evidence.write(folder / evidence.OF_RUN, summary, program.copies, effects)
-    return Reading(
-        read_s=read_at - began,
-        write_s=time.monotonic() - read_at,
-        processor_s=time.process_time() - processor_began,
-        added_mb=peaks[0] - before_mb,
-    )
-
-
 def _write_table(path, schema, columns):
     """A column that is not given is null."""
     count = len(columns["offset"])
@@ -190,15 +149,10 @@ def _write_inputs(folder, program):
     _write_table(folder / "tables/inputs.parquet/part-0.parquet", tables.INPUTS.arrow, columns)
 
 
-def _write_outputs(folder, program, *, has_contents):
-    """As in a real run, only a query gets the keys and values of the outputs."""
+def _write_outputs(folder, program):
     count = len(program.outputs)
     columns = program.columns() | {"digest": [0] * count, "content": np.arange(count)}
-    schema = tables.OUTPUTS.arrow
-    if has_contents:
-        columns["value"] = [json.dumps(record["value"]) for record in program.outputs]
-        schema = pa.unify_schemas([schema, tables.CONTENTS.arrow])
-    _write_table(folder / "tables/outputs.parquet/topic=totals/part-0.parquet", schema, columns)
+    _write_table(folder / "tables/outputs.parquet/topic=totals/part-0.parquet", tables.OUTPUTS.arrow, columns)
 
 
 def _write_logs(folder, program):

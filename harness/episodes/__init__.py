@@ -8,6 +8,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     copies              which copies there are, and how each is sent
     secrecy             rows and records without the secrets of the samples
     masking, cells      the fields of rows and records, without what the program generates
+    templates           the same of stored JSON, without parsing most of it
     reading, links      rows and records as effects, and to which episode each belongs
     numbers             the fields that hold numbers which the program has drawn
     effect, standard    an effect, and those that each episode must have
@@ -21,5 +22,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     mirrors/            a topic that, folded, must equal a table
     promises            what the description allows
     blind_spots         what a standard cannot show
+    comparison          which episodes are exactly the standard, and need no judging
+    copy_table          the stored copies, of which only the others become objects
     evidence, words     how all this is stored, and how it is told
 """

@@ -1,7 +1,6 @@
 """Flatten a row or a record into the masked text of each field that is not waived."""
 
-import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import lru_cache
@@ -12,25 +11,31 @@ from onceproof.harness.episodes.fields import json_in_base64, nested_json
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.numbering import NUMBER
+from onceproof.harness.record import item_texts
+from onceproof.harness.record.item_texts import text_of_bytes, text_of_object
 from onceproof.harness.record.written import Written
 
 _CONSTANTS = {None: "null", True: "true", False: "false"}
 _OUR_HEADER = f".{NUMBER}"  # a program may store the headers of an input
 _DIGITS_OF_A_DOUBLE = 12
 _PLACES_MIN = 6
-_UUID_BYTES = 16
+_KEPT_BY_JSON = (str, int, type(None))
 _PLAIN_DIGITS_MAX = 60
 
 
 @dataclass(slots=True)
 class Item:
-    """A row or a record. `key` is its key as it was written, and `ids` has each generated id with its field."""
+    """A row or a record. `key` is its key as it was written, and `ids` has each generated id with its field.
+
+    `position` is its place among all items of a look.
+    """
 
     key: str
     cells: Mapping[str, str]
     episodes: frozenset[int]
     ids: tuple[tuple[str, str], ...]
     place: tuple[int, int] | None = None
+    position: int = 0
 
     @property
     def owner(self) -> int:
@@ -75,7 +80,7 @@ class Flattener:
         for name, value in content.items():
             self._add(parts, name, value, traces)
         return Item(
-            key=repr([content.get(name) for name in key_fields]),
+            key=_key([content.get(name) for name in key_fields]),
             cells=_shared_cells(tuple(parts.cells.items())),
             episodes=_shared_episodes(tuple(traces.episodes)),
             ids=tuple(parts.ids),
@@ -86,6 +91,8 @@ class Flattener:
             return
         if isinstance(value, bytes):
             value = text_of_bytes(value)
+        elif isinstance(value, tuple):
+            value = list(value)
         if isinstance(value, str):
             value = nested_json(value) or json_in_base64(value) or value
         if isinstance(value, dict | list) and self._is_time_in_parts(value):
@@ -107,7 +114,7 @@ class Flattener:
     def _is_time_in_parts(self, value: dict[str, Any] | list[Any]) -> bool:
         """Return whether it is the time of the run as Jackson or Protobuf write it: [2027, 1, 2, …], or two numbers."""
         if isinstance(value, dict):
-            text = str(value.get("seconds", "")) if value.keys() <= {"seconds", "nanos"} else ""
+            text = text_of_object(value.get("seconds", "")) if value.keys() <= {"seconds", "nanos"} else ""
         elif 3 <= len(value) <= 7 and all(type(part) is int for part in value):
             text = "{:04}-{:02}-{:02}".format(*value)
         else:
@@ -115,18 +122,21 @@ class Flattener:
         return self._masking.mask(text, Traces()) == TIME
 
 
-def with_bytes(output: Written) -> Iterator[Mapping[str, Any]]:
-    """Yield the items with the bytes of each `bytea`, whose hexadecimal form would hide the ids in it."""
-    binary = [column for column, of_type in output.types.items() if of_type == "bytea"]
-    if not binary:
-        yield from output.items
-        return
-    for item in output.items:
-        row = dict(item)
-        for column in binary:
-            if str(row.get(column)).startswith("\\x"):
-                row[column] = bytes.fromhex(row[column][2:])
-        yield row
+def binary_columns(output: Written) -> list[str]:
+    """Return the columns of the type `bytea`, whose hexadecimal form would hide the ids in them."""
+    return [column for column, of_type in output.types.items() if of_type == "bytea"]
+
+
+def with_bytes(row: Mapping[str, Any], binary: Collection[str]) -> Mapping[str, Any]:
+    """Return a row with the bytes of such columns."""
+    encoded = [column for column in binary if str(row.get(column)).startswith("\\x")]
+    return {**row, **{column: bytes.fromhex(row[column][2:]) for column in encoded}} if encoded else row
+
+
+def _key(values: list[Any]) -> str:
+    """Return a text that is the same before and after the item is stored."""
+    is_plain = all(type(value) in _KEPT_BY_JSON for value in values)  # speed
+    return repr(values if is_plain else item_texts.loads(item_texts.dumps(values)))
 
 
 def _text(value: Any) -> str:
@@ -134,10 +144,13 @@ def _text(value: Any) -> str:
         return value
     if value is None or isinstance(value, bool):
         return _CONSTANTS[value]
-    if isinstance(value, float | Decimal) and abs((number := Decimal(str(value))).adjusted()) < _PLAIN_DIGITS_MAX:
-        digits = f"{_without_noise(number):f}"
-        return digits.rstrip("0").rstrip(".") if "." in digits else digits
-    return str(value)
+    if not isinstance(value, float | Decimal):
+        return text_of_object(value)
+    number = Decimal(str(value))
+    if abs(number.adjusted()) >= _PLAIN_DIGITS_MAX:
+        return str(number)
+    digits = f"{_without_noise(number):f}"
+    return digits.rstrip("0").rstrip(".") if "." in digits else digits
 
 
 def _without_noise(number: Decimal) -> Decimal:
@@ -154,13 +167,3 @@ def _without_noise(number: Decimal) -> Decimal:
 def compared_places(double: Decimal) -> int:
     """Return how many decimal places of a double are compared."""
     return max(_PLACES_MIN, _DIGITS_OF_A_DOUBLE - 1 - max(0, double.adjusted()))
-
-
-def text_of_bytes(data: bytes) -> str:
-    """Return bytes so that the ids in them can be found."""
-    if len(data) == _UUID_BYTES and not data.isascii() and not re.search(rb"\d{9}", data):  # some UUIDs are UTF-8
-        return data.hex()
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        return data.decode("latin-1")

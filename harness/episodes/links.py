@@ -74,7 +74,10 @@ def generated_ids(items: Items) -> set[str]:
 
 
 def orphans(items: Items, earlier: Collection[str], common: Collection[Column]) -> dict[int, int]:
-    """Group the items of no episode by the new ids that they share. Return the group of each, by its `id()`."""
+    """Group the items of no episode by the new ids that they share. Return the group of each, by its position.
+
+    A group is known by the position of its first item.
+    """
     parents: dict[str, str] = {}
 
     def root(generated: str) -> str:
@@ -88,25 +91,38 @@ def orphans(items: Items, earlier: Collection[str], common: Collection[Column]) 
             new = [generated for path, generated in item.ids if generated not in earlier and (name, path) not in common]
             for generated in new:
                 parents[root(generated)] = root(new[0])
-                first_ids[id(item)] = new[0]
-    numbers: dict[str, int] = {}
-    return {key: numbers.setdefault(root(generated), len(numbers)) for key, generated in first_ids.items()}
+                first_ids[item.position] = new[0]
+    firsts: dict[str, int] = {}
+    return {position: firsts.setdefault(root(generated), position) for position, generated in first_ids.items()}
 
 
-def of_items(items: Items, common: Collection[Column], tables: Collection[str]) -> Iterator[tuple[int, Effect]]:
-    """Yield each link with its episode. An id that is only ever in one column of a table needs none."""
+def _columns_of_ids(items: Items, common: Collection[Column]) -> dict[tuple[int, str], set[Column]]:
     places = defaultdict[tuple[int, str], set[Column]](set)
     for column, episode, generated in _own_ids(items, common):
         places[episode, generated].add(column)
-    linked = {
-        column for columns in places.values() for column in columns if len(columns) > 1 or column[0] not in tables
-    }
-    for (episode, _), columns in places.items():
-        if columns & linked:
+    return places
+
+
+def linked_fields(items: Items, common: Collection[Column]) -> set[Column]:
+    """Return the fields that have an id which another field has too."""
+    return {column for columns in _columns_of_ids(items, common).values() if len(columns) > 1 for column in columns}
+
+
+def of_items(
+    items: Items, common: Collection[Column], linked: Collection[Column], tables: Collection[str]
+) -> Iterator[tuple[int, Effect]]:
+    """Yield each link with its episode. An id in only one column of a table needs none, unless that is `linked`."""
+    for (episode, _), columns in _columns_of_ids(items, common).items():
+        if len(columns) > 1 or any(column in linked or column[0] not in tables for column in columns):
             yield episode, Effect(LINKS, "", serialize({f"{name}.{path}": name for name, path in sorted(columns)}))
     for topic in (name for name in items if name not in tables):
-        keyed = (item for item in items[topic] if any(path.startswith("key") for path, _ in item.ids))
+        keyed = (item for item in items[topic] if item.ids and has_generated_key(item))
         for (episode, _), records in grouped(((item.owner, item.key), serialize(item.cells)) for item in keyed).items():
             if episode != SHARED and len(in_order := dict.fromkeys(records)) > 1:
                 cells = {f"{index:04}": record for index, record in enumerate(in_order)}
                 yield episode, Effect(LINKS, topic, serialize(cells))
+
+
+def has_generated_key(record: Item) -> bool:
+    """Return whether the order of the records with its key is a link."""
+    return any(path.startswith("key") for path, _ in record.ids)

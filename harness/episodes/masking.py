@@ -17,11 +17,12 @@ from onceproof.harness.episodes.renaming import TOKEN_DIGITS, Renaming
 _HEX = "[0-9a-fA-F]"
 _ISO_TIME = r"\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?(?:Z|[+-]\d\d(?::?\d\d)?)?)?(?!\d)"
 _SPECIAL = re.compile(
+    r"(?=[0-9a-fA-F][\w-]{8})(?:"  # speed: all that follows begins so
     rf"(?P<trace>\b00-{_HEX}{{32}}-{_HEX}{{16}}-{_HEX}{{2}}\b)"
     rf"|(?P<id>{_HEX}{{8}}(?:-{_HEX}{{4}}){{3}}-{_HEX}{{12}}"
     rf"|(?<![0-9A-Za-z])(?!\d+\b)(?:{_HEX}{{16,}}|0[0-9A-HJKMNP-TV-Z]{{25}})(?![0-9A-Za-z]))"
     rf"|(?P<time>{_ISO_TIME})"
-    r"|(?P<digits>\d{10}\.\d+|\d{9,})",
+    r"|(?P<digits>\d{10}\.\d+|\d{9,}))",
     re.ASCII,
 )
 _MAY_HAVE_TOKEN = re.compile(rf"\d{{{TOKEN_DIGITS}}}")
@@ -34,7 +35,7 @@ _AHEAD_MAX_S = 400 * _DAY_S  # of a number, which may be an amount too
 _DAY_BEGINS_S = 27_100  # no usual time-out is so much short of a whole number of days
 
 
-@dataclass
+@dataclass(slots=True)
 class Traces:
     """The episodes whose tokens some texts had, and the generated ids that were hidden in them."""
 
@@ -73,6 +74,24 @@ class Masking:
         if is_amount(text):  # nine of its digits may equal a token by chance
             return self._with_last_token(text, traces) or self._masked_time(text) or text
         return _SPECIAL.sub(lambda found: self._replacement(found, traces), text)
+
+    def signature(self, text: str, traces: Traces) -> tuple[str, list[str]]:
+        r"""Return a whole JSON text with what `mask` would replace between \0 and \1, and the replaced values.
+
+        The signature also shows the kind of each value, and which of them are equal.
+        """
+        replaced: list[str] = []
+
+        def marked(found: re.Match[str]) -> str:
+            value = found[0]
+            replacement = self._replacement(found, traces)
+            if replacement == value:
+                return value
+            replaced.append(value)
+            kind = "fraction" if found.lastgroup == "digits" and "." in value else found.lastgroup
+            return f"\0{replacement}{kind}{replaced.index(value)}\1"
+
+        return _SPECIAL.sub(marked, text), replaced
 
     def _replacement(self, found: re.Match[str], traces: Traces) -> str:
         text = found[0]

@@ -32,7 +32,10 @@ def start_spark(master: str = "local[*]", scenario: Scenario | None = None) -> C
     answer: Future[BadInput | None] = Future()
     own = scenario if scenario is not None and scenario.needs_analysis else None
     records = 0 if scenario is None else 2 * scenario.workload.records  # inputs and their outputs
-    thread = threading.Thread(target=_start, args=(master, own, records, answer), name="starts Spark", daemon=True)
+    has_episodes = scenario is not None and any(load.samples for load in scenario.loads.values())
+    thread = threading.Thread(
+        target=_start, args=(master, own, records, answer, has_episodes), name="starts Spark", daemon=True
+    )
     _threads.append(thread)
     thread.start()
 
@@ -58,7 +61,9 @@ def wait(deadline_s: float = _WARM_DEADLINE_S) -> None:
         _threads.pop().join(max(0.0, until - time.monotonic()))
 
 
-def _start(master: str, scenario: Scenario | None, records: int, answer: "Future[BadInput | None]") -> None:
+def _start(
+    master: str, scenario: Scenario | None, records: int, answer: "Future[BadInput | None]", has_episodes: bool
+) -> None:
     problem = None
     try:
         if scenario is not None:
@@ -77,3 +82,7 @@ def _start(master: str, scenario: Scenario | None, records: int, answer: "Future
         from onceproof.verifiers.spark.session import warm_up
 
         warm_up(master, records=records)
+        if has_episodes:
+            from onceproof.verifiers.evidence import episode_comparison
+
+            episode_comparison.warm_up(master, records=records)

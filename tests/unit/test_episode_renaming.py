@@ -12,7 +12,6 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from onceproof.harness.episodes import evidence
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import unmarked
 from onceproof.harness.episodes.fields import Step, list_fields
@@ -214,8 +213,3 @@ def test_an_id_inside_a_bytea_leads_to_its_episode():
     effects = EffectReader(renaming, [], Promises(), began_s=time.time()).read([table], 2).of_episodes
     assert effects[0] == effects[1]
     assert unmarked(effects[0][0].cells["payload.id"]) == "A-1"
-
-
-def test_bytes_are_stored_as_text_for_the_invariants(tmp_path):
-    evidence.write_outputs(tmp_path, [Written(name="outbox", items=[{"blob": b"A-1", "parts": [b"\xff"]}])], str)
-    assert json.loads((tmp_path / evidence.OUTPUTS / "outbox.jsonl").read_text()) == {"blob": "A-1", "parts": ["\xff"]}

@@ -1,24 +1,26 @@
 """The outputs of a run with episodes, each with its input, as the causes know those of any other run.
 
 Of the effects that a step leaves on an output, one stands for all. A step that leaves none needs no output there, and
-neither does one whose episode has effects there that the standard lacks, such as a wrong total.
+neither does one whose episode has effects there that the standard lacks, such as a wrong total. Whether an episode
+lacks or has anything is taken from the judged outcome.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from functools import cache, partial
+from functools import cache
 
 import pyarrow.parquet as pq
 
+from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import evidence
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.record import provenance
+from onceproof.verifiers.evidence import episodes
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
-
-_Place = tuple[int | None, int | None]
+from onceproof.verifiers.evidence.tables import Tables
 
 
 @dataclass
@@ -32,27 +34,29 @@ class EpisodeOutputs:
 @cached
 def by_output(facts: Facts) -> dict[str, EpisodeOutputs]:
     """Return them for the name of each output."""
-    folder = facts.folder / evidence.OF_RUN
     found = defaultdict[str, EpisodeOutputs](EpisodeOutputs)
-    if not folder.is_dir():
+    if not isinstance(facts, Tables) or not (facts.folder / evidence.OF_RUN).is_dir():
         return found
-    standard = evidence.read_summary(folder).standard
-    witnesses = cache(lambda length: list(_witnesses(standard, length)))
-    written = defaultdict[int, dict[Effect, list[_Place]]](partial(defaultdict, list))
-    for row in pq.read_table(folder / evidence.EFFECTS_FILE).to_pylist():
-        effect = Effect(row["output"], row["key"], row["content"])
-        written[row["episode"]][effect].append((row["partition"], row["offset"]))
+    run = episodes.of_run(facts)
+    witnesses = cache(lambda length: list(_witnesses(run.standard, length)))
+    differences = grouped((copy.episode, difference) for copy, difference in run.outcome.damages)
+    effects = run.all_effects()
     ledger = (
         row for path in facts.ledger_files for row in pq.read_table(path).to_pylist() if row["offset"] is not None
     )
     inputs = {row["number"]: provenance.packed_place(row["partition"], row["offset"]) for row in ledger}
-    for copy in evidence.read_copies([folder / evidence.COPIES_FILE]):
-        effects = written[copy.episode]
-        changed = {effect.output for effect in effects.keys() - standard.beginnings[copy.length]}
+    for copy in run.copy_table:
+        own = zip(effects.of_episodes.get(copy.episode, ()), effects.places.get(copy.episode, ()), strict=True)
+        places = grouped(own)
+        judged = differences.get(copy.episode, ())
+        missing = {effect for difference in judged for effect in difference.missing}
+        extra = {effect for difference in judged for effect in difference.extra}
+        changed = {effect.output for effect in extra.difference(run.standard.beginnings[copy.length])}
         for step, effect in witnesses(copy.length):
-            if effect.output not in changed and (place := inputs.get(copy.numbers[step])) is not None:
+            is_needed = effect.output not in changed and (effect in places or effect in missing)
+            if is_needed and (place := inputs.get(copy.numbers[step])) is not None:
                 found[effect.output].needed.append(place)
-                for partition, offset in effects[effect]:
+                for partition, offset in (written or (None, None) for written in places.get(effect, ())):
                     found[effect.output].rows.append({"partition": partition, "offset": offset, "told_0": place})
     return found
 

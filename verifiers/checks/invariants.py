@@ -9,20 +9,27 @@ letter or a digit becomes `_`. A row has its columns, and a record has `key`, `v
 written. A query that fails is a reason (`unknown`), and so are its rows if the run has not come to rest.
 """
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from py4j.protocol import Py4JError
 from pyspark.errors import PySparkException
+from pyspark.sql import DataFrame
 
 from onceproof.harness.base.errors import in_a_line
+from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import evidence, words
 from onceproof.harness.record.events import Stalled, WorkloadFailed
+from onceproof.harness.record.tables import EPISODE_OUTPUTS
 from onceproof.verifiers.evidence import episodes, sql_guard
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Need, Reason, Tables, rows
 from onceproof.verifiers.evidence.episode_findings import nowhere
+from onceproof.verifiers.evidence.episodes import StoredEpisodes
+from onceproof.verifiers.spark.frames import among, parsed_json
 
 CLAIM = "the invariants of the description hold when the application is at rest"
+_JSON_OPTIONS = {"prefersDecimal": "true"}
 
 
 def _judge(tables: Tables) -> Judged:
@@ -32,7 +39,7 @@ def _judge(tables: Tables) -> Judged:
     is_at_rest &= not any(found.output in run.standard.emptied for found in run.outcome.differences)  # an outbox
     findings = []
     reasons = []
-    with _views(tables):
+    with _views(tables, run):
         for name, sql in invariants.items():
             try:
                 finding = _violation(tables, name, sql)
@@ -49,16 +56,34 @@ def _judge(tables: Tables) -> Judged:
 
 
 @contextmanager
-def _views(tables: Tables) -> Iterator[None]:
-    paths = sorted((tables.folder / evidence.OF_RUN / evidence.OUTPUTS).glob("*.jsonl"))
-    for path in paths:
-        frame = tables.spark.read.option("prefersDecimal", "true").json(str(path))
-        frame.createOrReplaceTempView(f"`{path.stem}`")
+def _views(tables: Tables, run: StoredEpisodes) -> Iterator[None]:
+    frames = _of_stored_outputs(tables, run) if run.evidence.reader else _of_files(tables)
+    for view, frame in frames.items():
+        frame.createOrReplaceTempView(f"`{view}`")
     try:
         yield
     finally:
-        for path in paths:
-            tables.spark.catalog.dropTempView(path.stem)
+        for view in frames:
+            tables.spark.catalog.dropTempView(view)
+
+
+def _of_stored_outputs(tables: Tables, run: StoredEpisodes) -> dict[str, DataFrame]:
+    stored = tables.parquet(f"{evidence.OF_RUN}/{evidence.OUTPUTS_FILE}", EPISODE_OUTPUTS.spark)
+    names = grouped((_view_name(output.name), output.name) for output in run.evidence.outputs)
+    return {
+        view: parsed_json(stored.where(among("output", outputs)).select("content"), _JSON_OPTIONS)
+        for view, outputs in names.items()
+    }
+
+
+def _view_name(output: str) -> str:
+    return re.sub(r"[^A-Za-z0-9]", "_", output).lstrip("_")[:200]
+
+
+def _of_files(tables: Tables) -> dict[str, DataFrame]:
+    """Release 0.6.0 stored a file for each view."""
+    paths = sorted((tables.folder / evidence.OF_RUN / evidence.OUTPUTS).glob("*.jsonl"))
+    return {path.stem: tables.spark.read.options(**_JSON_OPTIONS).json(str(path)) for path in paths}
 
 
 def _violation(tables: Tables, name: str, sql: str) -> Finding | None:
@@ -77,7 +102,9 @@ def _violation(tables: Tables, name: str, sql: str) -> Finding | None:
 _STATED = Need(says="the description states none", met=lambda tables: bool(tables.plan.scenario.episodes.invariants))
 _STORED = Need(
     says="the run ended before the outputs were stored",
-    met=lambda tables: (tables.folder / evidence.OF_RUN / evidence.OUTPUTS).is_dir(),
+    met=lambda tables: any(
+        (tables.folder / evidence.OF_RUN / name).exists() for name in (evidence.OUTPUTS_FILE, evidence.OUTPUTS)
+    ),
     essential=True,
 )
 CHECK = Check(name="invariants", claim=CLAIM, run=_judge, needs=(_STATED, _STORED))

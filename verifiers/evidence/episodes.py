@@ -1,8 +1,8 @@
 """Compare the stored episodes of a run, or of its control run, with their standard.
 
-Spark first compares a checksum for each block of episodes, which needs no memory for single effects. In the blocks that
-differ, it counts each effect of each episode (`comparison`). Only the episodes that do not fit, and the shared effects,
-come to the driver, where `harness/episodes` says what is wrong with them.
+Spark masks and attributes the outputs, and sets aside the episodes that are exactly the standard
+(`episode_comparison`). Only the others, and the shared effects, come to the driver, where `harness/episodes` says what
+is wrong with them.
 """
 
 from collections.abc import Collection
@@ -12,97 +12,56 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.episodes import calm, evidence, outcome, promises
+from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, first_of_load
-from onceproof.harness.episodes.effect import SHARED, Effect
+from onceproof.harness.episodes.copy_table import CopyTable
+from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.record.events import OddRecordsSent, Stalled, WorkloadFailed
-from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS
-from onceproof.verifiers.evidence import comparison
+from onceproof.harness.record.tables import COPIES
+from onceproof.verifiers.evidence import episode_comparison
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import each_row, rows, small
 
-_IDENTITY = "xxhash64(output, content, nth) AS effect"
-_EPISODES_OF_A_BLOCK = 64
-_OF_CALLS = ("ending", "status", "retried")
-
 
 class StoredEpisodes:
-    """The episodes in the folder `name` of a run. Raises BadInput if they are damaged."""
+    """The episodes in the folder `name` of a run. Raises BadInput if they are damaged.
+
+    The `suspects` are the episodes whose effects are not exactly those of the standard, or that had a call fail or come
+    again. `effects` has theirs, and the shared ones.
+    """
 
     def __init__(self, tables: Tables, name: str) -> None:
         self._tables = tables
         self._is_control = name == evidence.OF_CONTROL
-        self._effects = tables.parquet(f"{name}/{evidence.EFFECTS_FILE}", EPISODE_EFFECTS.spark)
+        self._name = name
         self._copies = tables.parquet(f"{name}/{evidence.COPIES_FILE}", COPIES.spark)
-        [footer] = EPISODE_EFFECTS.check([tables.folder / name / evidence.EFFECTS_FILE]).values()
-        self.effect_count: int = footer.num_rows
-        self.summary = evidence.read_summary(tables.folder / name)
-        self.standard = self.summary.standard
+        self.copy_table = CopyTable([tables.folder / name / evidence.COPIES_FILE])
         self.promises = promises.of_scenario(tables.plan.scenario)
+        self.evidence = evidence.read(tables.folder / name, self.promises)
+        self.summary = self.evidence.summary
+        self.standard = self.summary.standard
+        compared = self._compare(keeps_all=False)
+        self.suspects = frozenset(compared.suspects)
+        self.effects = compared.effects
+        self.effect_count = compared.effect_count
+
+    def all_effects(self) -> Effects:
+        """Return the effects of all episodes, for which the driver needs memory."""
+        return self._compare(keeps_all=True).effects
+
+    def _compare(self, *, keeps_all: bool) -> Comparison:
+        tables = self._tables
+        folder = tables.folder / self._name
+        at = tables.at(self._name)
+        return episode_comparison.compare(tables.spark, folder, self.evidence, at=at, keeps_all=keeps_all)
 
     @cached_property
     def copies(self) -> list[Copy]:
-        """An entry for each episode that was sent, without its `numbers`. Only a suspect is sure to have its own.
-
-        Of the others, an outcome needs only how many there are of each kind, and when the last one ended. So that last
-        one stands for all of its kind, and an episode takes the driver 8 bytes instead of 450.
-        """
-        suspects = small(self._tables.spark, ([episode] for episode in self.suspects), "suspect bigint")
-        marked = self._copies.join(F.broadcast(suspects), F.expr("episode = suspect"), "left")
-        is_of_load = F.col("episode") >= first_of_load(self.standard.steps)
-        kinds = marked.groupBy("suspect", "length", "mode", "partition", "in_order", *_OF_CALLS, is_of_load)
-        of_last = (F.max_by(name, "ended").alias(name) for name in ("episode", "began", "ended"))
-        fields = [name for name in COPIES.columns if name != "numbers"]
-        found: list[Copy] = []
-        for row in each_row(kinds.agg(F.count("*").alias("episodes"), *of_last)):
-            found += [evidence.copy_of_row({name: row[name] for name in fields})] * row["episodes"]
-        return sorted(found, key=lambda copy: copy.episode)
-
-    @cached_property
-    def suspects(self) -> frozenset[int]:
-        """The episodes whose effects are not exactly those of the standard, or that had a call fail or come again."""
-        if not self.standard.statuses:  # speed
-            return self._unequal()
-        unacknowledged = self._copies.where("ending != '' OR retried").select("episode")
-        return self._unequal().union(row["episode"] for row in each_row(unacknowledged))
-
-    def _unequal(self) -> frozenset[int]:
-        wanted = (
-            (length, row["output"], row["content"], row["nth"])
-            for length, effects in enumerate(self.standard.beginnings)
-            for row in evidence.numbered_rows(effects, self.summary.tables)
-        )
-        standard = small(self._tables.spark, wanted, "length int, output string, content string, nth int")
-        of_length = F.broadcast(standard.selectExpr("length", _IDENTITY))
-        expected = self._copies.join(of_length, "length").selectExpr("episode", "effect", "0 AS gives")
-        actual = self._effects.where(f"episode != {SHARED}").selectExpr("episode", _IDENTITY, "1 AS gives")
-        records = expected.unionAll(actual).selectExpr("*", f"episode DIV {_EPISODES_OF_A_BLOCK} AS block")
-        blocks = _unequal_blocks(records)
-        if not blocks:  # speed
-            return frozenset()
-        listed = small(self._tables.spark, ([block] for block in blocks), "block bigint")
-        of_blocks = records.join(F.broadcast(listed), "block", "left_semi")
-        counts = ("nullif(1 - gives, 0) AS needs", "nullif(1 - gives, 0) AS allows", "'processed' AS progress")
-        compared = comparison.compare(of_blocks, ["episode", "effect"], {}, counts)
-        unequal = compared.where("missing > 0 OR surplus > 0").select("episode").distinct()
-        return frozenset(row["episode"] for row in each_row(unequal))
-
-    @cached_property
-    def effects(self) -> Effects:
-        """The effects of the suspects, and the shared ones."""
-        found = Effects(tables=frozenset(self.summary.tables), highest_ids=frozenset(self.summary.highest_ids))
-        found.unread = frozenset(self.summary.unread)
-        shared = self._effects.where(f"episode = {SHARED}").groupBy(*Effect._fields).count()
-        found.shared.update({Effect(*row[:-1]): row["count"] for row in each_row(shared)})
-        known: dict[Effect, Effect] = {}
-        if self.suspects:  # speed
-            of_suspects = self._of_episodes(self._effects, self.suspects).orderBy("nth", "output", "content")
-            for episode, *fields in each_row(of_suspects.select("episode", *Effect._fields)):
-                effect = Effect(*fields)
-                found.of_episodes.setdefault(episode, []).append(known.setdefault(effect, effect))
-        return found
+        """An entry for each episode that was sent. Only a suspect is sure to have its own."""
+        return self.copy_table.with_stand_ins(self.suspects, first_of_load=first_of_load(self.standard.steps))
 
     @cached_property
     def outcome(self) -> Outcome:
@@ -131,9 +90,8 @@ class StoredEpisodes:
         since = calm.calm_since(self._tables.plan.scenario, self._tables.events)
         if since is None:
             return False
-        of_load = self._copies.where(F.col("episode") >= first_of_load(self.standard.steps))
-        [(every, later)] = rows(of_load.agg(F.count("*"), F.count_if(F.col("began") > since)))
-        return calm.is_clean(self.outcome, since, earlier=every - later, calm=later)
+        earlier, later = self.copy_table.count_around(since, first=first_of_load(self.standard.steps))
+        return calm.is_clean(self.outcome, since, earlier=earlier, calm=later)
 
     def inputs(self, episodes: Collection[int]) -> dict[tuple[int, int], tuple[int, int, int | None]]:
         """Return the number, the partition index and the offset of each step of some episodes, by episode and step."""
@@ -165,14 +123,6 @@ class StoredEpisodes:
     def _of_episodes(self, frame: DataFrame, episodes: Collection[int]) -> DataFrame:
         listed = small(self._tables.spark, ([episode] for episode in episodes), "episode bigint")
         return frame.join(F.broadcast(listed), "episode", "left_semi")
-
-
-def _unequal_blocks(records: DataFrame) -> list[int]:
-    """Return the blocks whose expected and actual effects have other sums of hashes. Halves cannot overflow."""
-    hashed = records.selectExpr("block", "2 * gives - 1 AS sign", "xxhash64(episode, effect) AS digest")
-    halves = ("sum(sign * shiftright(digest, 32)) AS high", "sum(sign * (digest & 4294967295)) AS low")
-    sums = hashed.groupBy("block").agg(*map(F.expr, halves))
-    return [row["block"] for row in each_row(sums.where("(high | low) != 0"))]
 
 
 def _steps(copies: DataFrame) -> DataFrame:

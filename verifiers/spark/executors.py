@@ -1,8 +1,8 @@
 """Refuse executors that cannot do the work, before they are given any: none, those of another Spark, or other folders.
 
-Executors that run elsewhere need Java 17 or later and the driver's release of Spark. They need no Python, since all
-their work is done in the JVM. The driver must see what they write, at the same path: Spark does not notice that an
-executor has written its files to a disk of its own.
+Executors that run elsewhere need Java 17 or later and the driver's release of Spark. They need no Python: without
+it, the driver compares episodes itself. The driver must see what they write, at the same path: Spark does not notice
+that an executor has written its files to a disk of its own.
 """
 
 import shutil

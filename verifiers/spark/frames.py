@@ -6,7 +6,7 @@ frame = small(spark, [("t-input", 0)], "topic string, partition int")
 """
 
 import warnings
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -139,6 +139,13 @@ def among(value: str, texts: Iterable[str]) -> Column:
 def literals(texts: Iterable[str]) -> str:
     """Return texts as Spark SQL, with commas between them. They are in hexadecimal, so nothing needs an escape."""
     return ", ".join(f"string(X'{each.encode().hex()}')" for each in texts)
+
+
+def parsed_json(texts: DataFrame, options: Mapping[str, str]) -> DataFrame:
+    """Return the objects in a column of JSON, with the inferred columns that a file of these lines would have."""
+    spark: Any = texts.sparkSession
+    lines = getattr(texts._jdf, "as")(spark._jvm.org.apache.spark.sql.Encoders.STRING())
+    return DataFrame(spark._jsparkSession.read().options(dict(options)).json(lines), spark)
 
 
 def small(spark: SparkSession, rows: Iterable[Sequence[Any]], columns: str) -> DataFrame:

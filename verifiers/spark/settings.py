@@ -11,12 +11,14 @@ driver's address is `SPARK_LOCAL_IP`, or else the address of this machine from w
 import os
 from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
+from pathlib import Path
 
 import pyspark
 
+import onceproof
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
-from onceproof.verifiers.spark import jvm, size, sources, values
+from onceproof.verifiers.spark import jvm, python_daemon, size, sources, values
 from onceproof.verifiers.spark import master as masters
 
 _LOOPBACK = "127.0.0.1"
@@ -30,7 +32,18 @@ def settings(master: str, *, few: bool = True) -> dict[str, str]:
     """
     # A path without a scheme is one of this machine, whatever core-site.xml says. YARN needs its own default.
     files = {} if master == "yarn" else {"spark.hadoop.fs.defaultFS": "file:///"}
-    return {**_everywhere(few), "spark.driver.memory": f"{size.heap_mb(master)}m", **_addresses(master), **files}
+    heap = {"spark.driver.memory": f"{size.heap_mb(master)}m"}
+    return {**_everywhere(few), **heap, **_addresses(master), **files, **_python_workers(master)}
+
+
+def _python_workers(master: str) -> dict[str, str]:
+    """Return how Python workers in the driver's JVM find this onceproof, wherever this process has found it."""
+    if not masters.one_process(master):
+        return {}
+    return {
+        "spark.python.daemon.module": python_daemon.__name__,
+        "spark.executorEnv.PYTHONPATH": str(Path(onceproof.__file__).absolute().parents[1]),
+    }
 
 
 def own_address(master: str) -> str:

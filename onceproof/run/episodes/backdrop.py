@@ -4,7 +4,9 @@ They belong to no episode, so each would be stored as a shared effect at every s
 `mirrors` judges them.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
+from itertools import compress
 
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.rig import Look
@@ -24,11 +26,16 @@ class Backdrop:
         """Return a later look without the records and the unchanged rows of that moment."""
         return [self._without(output) for output in look]
 
-    def _without(self, output: Written) -> Written:
+    def covers(self, output: Written) -> Iterator[bool]:
+        """Yield for each row or record of a later output whether it is left out; nothing if none is."""
         if rows := self._rows.get(output.name):
-            return replace(output, items=[row for row in output.items if repr(row) not in rows])
+            return (repr(row) in rows for row in output.items)
         if places := self._places.get(output.name):
-            later = [index for index, place in enumerate(output.places) if place not in places]
-            items = [output.items[index] for index in later]
-            return replace(output, items=items, places=[output.places[index] for index in later])
-        return output
+            return (place in places for place in output.places)
+        return iter(())
+
+    def _without(self, output: Written) -> Written:
+        stays = [not is_covered for is_covered in self.covers(output)]
+        if not stays:
+            return output
+        return replace(output, items=list(compress(output.items, stays)), places=list(compress(output.places, stays)))

@@ -1,9 +1,10 @@
 """Read all that a program has written: every table of its database and its dependencies, and every topic."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.base.grouping import grouped
 from onceproof.harness.cluster.admin_api import short_reads
 from onceproof.harness.cluster.admin_api.described import Partition
 from onceproof.harness.cluster.network import topology
@@ -18,18 +19,21 @@ from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.numbering import NUMBER
 from onceproof.harness.model.pipelines.pipeline import Sink
 from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE, SQLITE_URL, is_sqlite, is_sqlite_file
+from onceproof.harness.record.spool import Spool
 from onceproof.harness.record.written import Written
 
 _NOT_OF_THE_PROGRAM = (NUMBER, "__key_schema_id", "__value_schema_id")
+_OFFSETS_AT_ONCE = 30_000
 
 
 class TopicReader:
-    """Reads the committed records of topics, each only once."""
+    """Reads the committed records of topics, each only once. `new_spool` returns where an output keeps them."""
 
-    def __init__(self, context: FaultContext) -> None:
+    def __init__(self, context: FaultContext, new_spool: Callable[[str], Spool] = lambda _: Spool()) -> None:
         self._context = context
+        self._new_spool = new_spool
         self._positions: dict[Partition, int] = {}
-        self._records: dict[Partition, dict[int, Mapping[str, Any]]] = {}
+        self._spools: dict[str, Spool] = {}
         self._decoder = LenientDecoder(context.workers.processes.schema_registry)
 
     def read(self, name: str, topic: str, key: Codec, value: Codec) -> Written:
@@ -37,16 +41,24 @@ class TopicReader:
         cluster = self._context.cluster
         places = [(topic, number) for number in sorted(cluster.patient_admin.partitions(topic))]
         ends = cluster.patient_admin.offsets(places, "latest", "read_committed")
-        ranges = {place: (self._positions.get(place, 0), ends[place]) for place in places}
-        new = short_reads.records(cluster.connection(topology.OBSERVER_LANE), ranges, "read_committed")
-        for record in new:
-            self._records.setdefault(record.partition, {})[record.offset] = self._decoded(record, key, value)
-        self._positions |= {place: max(span) for place, span in ranges.items()}
-        return Written(
-            name=name,
-            items=[record for place in places for record in self._records.get(place, {}).values()],
-            places=[(place[1], offset) for place in places for offset in self._records.get(place, ())],
-        )
+        if topic not in self._spools:
+            self._spools[topic] = self._new_spool(name)
+        while ranges := self._next_ranges(ends):
+            new = short_reads.records(cluster.connection(topology.OBSERVER_LANE), ranges, "read_committed")
+            read = grouped((record.partition, record) for record in new)
+            for place, (_, end) in ranges.items():
+                records = read.get(place, ())
+                contents = [self._decoded(record, key, value) for record in records]
+                self._spools[topic].add(place[1], [record.offset for record in records], contents)
+                self._positions[place] = end
+        return self._spools[topic].written(name)
+
+    def _next_ranges(self, ends: Mapping[Partition, int]) -> dict[Partition, tuple[int, int]]:
+        """Return the next offsets of each partition, but only so many that memory does not grow with the topic."""
+        unread = {place: end for place, end in ends.items() if self._positions.get(place, 0) < end}
+        share = -(-_OFFSETS_AT_ONCE // max(1, len(unread)))
+        firsts = {place: self._positions.get(place, 0) for place in unread}
+        return {place: (firsts[place], min(end, firsts[place] + share)) for place, end in unread.items()}
 
     def _decoded(self, record: short_reads.Record, key: Codec, value: Codec) -> dict[str, Any]:
         content = {}
@@ -109,12 +121,19 @@ def name_of_table(table: str, topics: Collection[str]) -> str:
 class RunOutputs:
     """The outputs of a run, whether its description lists them or not. `master` is Spark's, for other stores."""
 
-    def __init__(self, context: FaultContext, folder: Path, master: str, waivers: Collection[str]) -> None:
+    def __init__(
+        self,
+        context: FaultContext,
+        folder: Path,
+        master: str,
+        waivers: Collection[str],
+        new_spool: Callable[[str], Spool],
+    ) -> None:
         self._context = context
         self._folder = folder
         self._master = master
         self._waivers = waivers
-        self._topics = TopicReader(context)
+        self._topics = TopicReader(context, new_spool)
 
     def look(self) -> list[Written]:
         """Return what they hold now. Raises HarnessError."""

@@ -1,31 +1,39 @@
-"""The effects of a run's episodes: look at the outputs, compare them with the standard, and store them."""
+"""The effects of a run's episodes: look at the outputs, compare them with the standard, and store them.
 
+A small look is compared in this process. A large one is stored first, and Spark compares it as the verdict will.
+"""
+
+import tempfile
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from copy import deepcopy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import copies, evidence, outcome, requests, standard, words
+from onceproof.harness.episodes import comparison, copies, copy_table, evidence, outcome
+from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copies import Copy
-from onceproof.harness.episodes.fields import repeats_a_key
+from onceproof.harness.episodes.copy_table import CopyTable
+from onceproof.harness.episodes.evidence import Measurement
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.record.events import Finished, OddRecordsSent
+from onceproof.harness.record.spool import Spool
 from onceproof.run.episodes.backdrop import Backdrop
 from onceproof.run.episodes.mirrors import Mirrors
 from onceproof.run.episodes.outputs import RunOutputs
 from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look
+from onceproof.run.spark_turn import ONE_RUN
 
 _WRITE_DEADLINE_S = 5.0
+_IN_PROCESS_MAX = 50_000  # rows and records
 _UNDER_WAY_MAX = 500  # episodes that may have effects before the ledger has them
 
 
@@ -60,11 +68,13 @@ class RunEffects:
         self._renaming = renaming
         self._promises = promises
         self._timestamp_ms = timestamp_ms
+        self._secrecy = Secrecy(renaming.steps)
+        self.mirrors = Mirrors(context.plan.scenario, promises.waivers)
         self._outputs = self._new_outputs()
         self._responses = Responses(folder.resolve() / "state")
         self._backdrop = Backdrop([])
         self._reader = self._new_reader([])
-        self.mirrors = Mirrors(context.plan.scenario, promises.waivers)
+        self._measurement: Measurement | None = None
         self.standard: Standard | None = None
         self.own_copies: list[Copy] = []
         self.tables = frozenset[str]()
@@ -96,15 +106,19 @@ class RunEffects:
 
         The episodes in the moments have numbers below `episodes`.
         """
-        self._reader = self._new_reader(moments.before)
-        measured = standard.of_moments(self._reader, moments, steps=len(self._renaming.steps), episodes=episodes)
-        self.standard = replace(measured, is_late=is_late)
+        self._measurement = Measurement(
+            renaming=self._renaming,
+            began_s=self._timestamp_ms / 1000,
+            moments=moments,
+            episodes=episodes,
+            is_late=is_late,
+        )
+        self._reader, self.standard = self._measurement.derive(self._promises)
         return self.standard
 
     def outcome(self, look: Look, unprocessed: Collection[int] = ()) -> Outcome:
         """Return how the episodes differ from the standard in a look, with or without the backdrop, after the load."""
-        sent = list(self.copies())
-        return self._outcome(sent, self._effects(look), unprocessed)
+        return self._outcome(*self._compare(look, self.own_copies, self._load()), unprocessed)
 
     def outcome_so_far(self, *, is_resting: bool = False) -> tuple[list[Copy], Outcome]:
         """Return the episodes that have ended and how they differ. Raises HarnessError.
@@ -115,10 +129,9 @@ class RunEffects:
             return [], Outcome(damages=(), shared=(), allowed={})
         if not is_resting:
             self.update_ledger()
-        sent = list(self.copies())
-        episodes = self._episodes(sent) + _UNDER_WAY_MAX
-        reader = deepcopy(self._reader)  # it learns from what it reads
-        return sent, self._outcome(sent, reader.read(self.look(), episodes))
+        load = self._load()  # before the look, which must have all effects that these episodes have had so far
+        sent, compared = self._compare(self.whole_look(), self.own_copies, load, under_way=_UNDER_WAY_MAX)
+        return sent, self._outcome(sent, compared)
 
     def final_look(self) -> FinalLook:
         """Read all outputs afresh, since a log may have lost records."""
@@ -127,25 +140,13 @@ class RunEffects:
 
     def store(self, final: FinalLook, unprocessed: Collection[int] = ()) -> Outcome:
         """Write a final look and the last standard among the run's tables, and return how they differ."""
-        assert self.standard is not None
-        sent = [*final.own_copies, *self._copies_of_load()]
-        effects = self._effects(final.look)
-        summary = evidence.Summary(
-            first_id=self._renaming.first_id,
-            samples=[words.of_step(step) for step in self._renaming.steps],
-            repeats_a_key=repeats_a_key(self._renaming.steps),
-            standard=self.standard,
-            tables=sorted(effects.tables),
-            highest_ids=sorted(effects.highest_ids),
-            unread=sorted(effects.unread),
-        )
         folder = self._folder / evidence.OF_RUN
-        evidence.write(folder, summary, sent, effects)
-        redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
-        if self._context.plan.scenario.episodes.invariants:
-            evidence.write_outputs(folder, final.look, redaction.text)
-        self.mirrors.store(final.look, folder, redaction.text)
-        return self._outcome(sent, effects, unprocessed)
+        load = self._load()
+        self._write(folder, final.look, final.own_copies, load, self._episodes(final.own_copies, load))
+        self.mirrors.store(final.look, folder, self._secrecy.hide)
+        if self._is_large(final.look):
+            return self._outcome(*self._compare_on_spark(folder), unprocessed)
+        return self._outcome(*self._compare(final.look, final.own_copies, load), unprocessed)
 
     def update_ledger(self) -> None:
         """Let the generator add the episodes that have ended to the ledger. Raises DeadlineError."""
@@ -161,17 +162,16 @@ class RunEffects:
     def copies(self) -> Iterator[Copy]:
         """Yield each episode that was sent. They may be millions, so keep only few of them."""
         yield from self.own_copies
-        yield from self._copies_of_load()
+        yield from self._load()
 
     @property
     def episodes(self) -> int:
         """The lowest number above those of all episodes so far."""
-        return self._episodes(list(self.copies()))
+        return self._episodes(self.own_copies, self._load())
 
     def count_around(self, moment: float) -> tuple[int, int]:
         """Return how many episodes in the ledger of the load have begun until a moment, and how many since."""
-        is_later = Counter(copy.began > moment for copy in self._copies_of_load())
-        return is_later[False], is_later[True]
+        return self._load().count_around(moment)
 
     def inputs_by_source(self) -> dict[str, int]:
         """Return how many inputs of each source were sent."""
@@ -180,29 +180,78 @@ class RunEffects:
 
     def steady_inputs(self) -> int:
         """Return how many inputs the generator has sent at its steady pace, without the unacknowledged ones."""
-        return sum(copy.length - bool(copy.ending) for copy in self._copies_of_load() if copy.mode != "bulk")
+        return sum(copy.length - bool(copy.ending) for copy in self._load() if copy.mode != "bulk")
+
+    def new_spool(self, output: str) -> Spool:
+        """Return where the records of a topic are kept. A mirror needs them with the types that they were read with."""
+        return Spool() if output in self.mirrors.tables else Spool(self._scratch, self._secrecy.hide)
+
+    @property
+    def _scratch(self) -> Path:
+        return self._folder / "state"
 
     def _new_outputs(self) -> RunOutputs:
-        return RunOutputs(self._context, self._folder, self._master, self._promises.waivers)
+        return RunOutputs(self._context, self._folder, self._master, self._promises.waivers, self.new_spool)
 
     def _new_reader(self, before: Look) -> EffectReader:
         return EffectReader(self._renaming, before, self._promises, began_s=self._timestamp_ms / 1000)
 
-    def _copies_of_load(self) -> list[Copy]:
-        return evidence.read_copies(self._parts_of_copies())
+    def _load(self) -> CopyTable:
+        return CopyTable(self._parts_of_copies())
 
     def _parts_of_copies(self) -> list[Path]:
         return sorted(self._folder.glob("ledger/copies-*.parquet"))
 
-    def _episodes(self, sent: Collection[Copy]) -> int:
-        return max([copies.first_of_load(len(self._renaming.steps)), *(copy.episode + 1 for copy in sent)])
+    def _episodes(self, own: Sequence[Copy], load: CopyTable) -> int:
+        return max(self._first_of_load, load.end(), *(copy.episode + 1 for copy in own))
 
-    def _effects(self, look: Look) -> Effects:
-        return self._reader.read(self._backdrop.remove(look), self.episodes)
+    @property
+    def _first_of_load(self) -> int:
+        return copies.first_of_load(len(self._renaming.steps))
 
-    def _outcome(self, sent: list[Copy], effects: Effects, unprocessed: Collection[int] = ()) -> Outcome:
+    def _is_large(self, look: Look) -> bool:
+        items = sum(len(output.items) - sum(self._backdrop.covers(output)) for output in look)
+        return items > _IN_PROCESS_MAX
+
+    def _compare(
+        self, look: Look, own: Sequence[Copy], load: CopyTable, *, under_way: int = 0
+    ) -> tuple[list[Copy], Comparison]:
+        """Return the episodes that were sent, and which of them differ in a look."""
         assert self.standard is not None
-        odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
+        episodes = self._episodes(own, load) + under_way
+        if not self._is_large(look):
+            sent = [*own, *load]
+            effects = self._reader.read(self._backdrop.remove(look), episodes)
+            return sent, comparison.compare(self.standard, copy_table.lengths(sent), effects)
+        self._scratch.mkdir(exist_ok=True)
+        with tempfile.TemporaryDirectory(prefix="look-", dir=self._scratch) as scratch:
+            folder = Path(scratch).absolute() / "episodes"
+            self._write(folder, look, own, load, episodes)
+            return self._compare_on_spark(folder)
+
+    def _write(self, folder: Path, look: Look, own: Sequence[Copy], load: CopyTable, episodes: int) -> None:
+        assert self._measurement is not None
+        covers = self._backdrop.covers
+        evidence.write(
+            folder, self._measurement, look, own_copies=own, load=load, episodes=episodes, is_backdrop=covers
+        )
+
+    def _compare_on_spark(self, folder: Path) -> tuple[list[Copy], Comparison]:
+        from onceproof.verifiers.evidence import episode_comparison
+
+        with ONE_RUN:
+            compared = episode_comparison.of_running(self._master, folder.absolute(), self._promises)
+        sent = CopyTable([folder / evidence.COPIES_FILE])
+        return sent.with_stand_ins(compared.suspects, first_of_load=self._first_of_load), compared
+
+    def _outcome(self, sent: list[Copy], compared: Comparison, unprocessed: Collection[int] = ()) -> Outcome:
+        assert self.standard is not None
         return outcome.of_run(
-            self.standard, self._promises, sent, effects, unprocessed=unprocessed, odd_records=odd_records
+            self.standard,
+            self._promises,
+            sent,
+            compared.effects,
+            suspects=compared.suspects,
+            unprocessed=unprocessed,
+            odd_records=sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent)),
         )

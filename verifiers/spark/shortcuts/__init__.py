@@ -8,9 +8,9 @@ process that needs that takes `turns` on any release, unless the variable is `of
 `ONCEPROOF_SPARK_SHORTCUTS` is `auto`, or `on` or `off` for any release.
 
 The shortcuts interpret small queries instead of compiling them, summarise tables while writing them, show progress in
-records, start the JVM directly, leave closures uncleaned, and keep the session between calls from Python. The plain
-path needs internals too: for the row classes of a data source, to launch and hold the JVM, to call Java code, and to
-check that SQL is a query.
+records, start the JVM directly, leave closures uncleaned, give Python workers Arrow data in place of rows, and keep the
+session between calls from Python. The plain path needs internals too: for the row classes of a data source, to launch
+and hold the JVM, to call Java code, and to check that SQL is a query.
 """
 
 import os
