@@ -22,7 +22,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     mirrors/            a topic that, folded, must equal a table
     promises            what the description allows
     blind_spots         what a standard cannot show
-    comparison          which episodes are exactly the standard, and need no judging
+    suspects            which episodes are exactly the standard, and need no judging
     copy_table          the stored copies, of which only the others become objects
     evidence, words     how all this is stored, and how it is told
 """

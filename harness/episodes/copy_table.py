@@ -8,8 +8,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from onceproof.harness.episodes.comparison import IRREGULAR
 from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.suspects import IRREGULAR
 from onceproof.harness.record import tables
 from onceproof.harness.record.tables import COPIES
 
@@ -23,7 +23,7 @@ def _length(copy: Copy) -> int:
 
 
 def lengths(copies: Iterable[Copy]) -> dict[int, int]:
-    """Return the length of each episode, as `comparison.compare` needs it."""
+    """Return the length of each episode, as `suspects.compare` needs it."""
     return {copy.episode: _length(copy) for copy in copies}
 
 

@@ -9,7 +9,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.episodes import comparison, copy_table, evidence
+from onceproof.harness.episodes import copy_table, evidence, suspects
 from onceproof.harness.episodes.copies import BAIT_EPISODES, Copy
 from onceproof.harness.episodes.effect import SHARED
 from onceproof.verifiers.evidence import episode_comparison
@@ -32,7 +32,7 @@ def compare(request, spark, monkeypatch):
 def in_memory(shop, **how):
     reader, standard = shop.measurement.derive(PROMISES)
     effects = reader.read(shop.look(), shop.episodes)
-    return comparison.compare(standard, copy_table.lengths(shop.copies), effects, **how)
+    return suspects.compare(standard, copy_table.lengths(shop.copies), effects, **how)
 
 
 def test_each_way_gives_the_same_for_all_kinds_of_damage(compare, tmp_path):

@@ -14,13 +14,13 @@ import pytest
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.episodes import evidence
-from onceproof.harness.episodes.comparison import is_standard
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.suspects import is_standard
 from onceproof.harness.record import item_texts, spool, written_table
 from onceproof.harness.record.item_texts import ItemTexts
 from onceproof.harness.record.written import Written

@@ -26,10 +26,10 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.base.errors import BadInput, in_a_line
 from onceproof.harness.episodes import copy_table, evidence
-from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.evidence import Evidence
 from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS, EPISODE_OUTPUTS
 from onceproof.verifiers.evidence import episode_tasks
 from onceproof.verifiers.evidence.episode_tasks import COPY, ITEMS, RESULT, Batches, Tasks

@@ -22,12 +22,12 @@ import pyarrow as pa
 
 from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.base.memory import collector_paused
-from onceproof.harness.episodes import comparison, links
+from onceproof.harness.episodes import links, suspects
 from onceproof.harness.episodes.cells import Item
-from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.effect import SHARED, Effect
 from onceproof.harness.episodes.evidence import Evidence
 from onceproof.harness.episodes.reading import Effects
+from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.record import written_table
 from onceproof.harness.record.written import Written
 from onceproof.harness.record.written_table import integers, strings
@@ -148,7 +148,7 @@ class Tasks:
         return self._compared(lengths, effects)
 
     def _compared(self, lengths: Mapping[int, int], effects: Effects) -> Comparison:
-        return comparison.compare(self.evidence.summary.standard, lengths, effects, keeps_all=self.keeps_all)
+        return suspects.compare(self.evidence.summary.standard, lengths, effects, keeps_all=self.keeps_all)
 
 
 def tell_release(batches: Batches) -> Batches:

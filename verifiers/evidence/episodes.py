@@ -12,12 +12,12 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.episodes import calm, evidence, outcome, promises
-from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
+from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.record.events import OddRecordsSent, Stalled, WorkloadFailed
 from onceproof.harness.record.tables import COPIES
 from onceproof.verifiers.evidence import episode_comparison

@@ -11,8 +11,7 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import comparison, copies, copy_table, evidence, outcome
-from onceproof.harness.episodes.comparison import Comparison
+from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.evidence import Measurement
@@ -22,6 +21,7 @@ from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.record.events import Finished, OddRecordsSent
 from onceproof.harness.record.spool import Spool
@@ -222,7 +222,7 @@ class RunEffects:
         if not self._is_large(look):
             sent = [*own, *load]
             effects = self._reader.read(self._backdrop.remove(look), episodes)
-            return sent, comparison.compare(self.standard, copy_table.lengths(sent), effects)
+            return sent, suspects.compare(self.standard, copy_table.lengths(sent), effects)
         self._scratch.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(prefix="look-", dir=self._scratch) as scratch:
             folder = Path(scratch).absolute() / "episodes"
