@@ -17,7 +17,7 @@ from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.evidence import Measurement
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
-from onceproof.harness.episodes.reading import EffectReader, Effects
+from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.episodes.standard import Moments, Standard
@@ -48,8 +48,7 @@ class FinalLook:
 class RunEffects:
     """Those of one run, whose inputs have the timestamp `timestamp_ms`. `master` is Spark's.
 
-    `own_copies` are the episodes that the rig has sent; the ledger has those of the load. `tables` are the outputs that
-    were tables at the last look.
+    `own_copies` are the episodes that the rig has sent; the ledger has those of the load.
     """
 
     def __init__(
@@ -73,11 +72,10 @@ class RunEffects:
         self._outputs = self._new_outputs()
         self._responses = Responses(folder.resolve() / "state")
         self._backdrop = Backdrop([])
-        self._reader = self._new_reader([])
+        self._reader: EffectReader | None = None
         self._measurement: Measurement | None = None
         self.standard: Standard | None = None
         self.own_copies: list[Copy] = []
-        self.tables = frozenset[str]()
 
     def look(self) -> Look:
         """Return what the outputs hold, without the backdrop. Raises HarnessError."""
@@ -85,21 +83,11 @@ class RunEffects:
 
     def whole_look(self) -> Look:
         """Return all that the outputs hold, as the mirrors need it. Raises HarnessError."""
-        look = self._outputs.look() + self._responses.look()
-        self.tables = frozenset(output.name for output in look if output.is_table)
-        return look
+        return self._outputs.look() + self._responses.look()
 
     def note_backdrop(self) -> None:
         """Leave out of all later looks what the large outputs hold now."""
         self._backdrop = Backdrop(self.look())
-
-    def begin_at(self, before: Look) -> None:
-        """Take what the outputs held before the first input, for `read` until there is a standard."""
-        self._reader = self._new_reader(before)
-
-    def read(self, look: Look, episodes: int) -> Effects:
-        """Return all effects in a small look, of the episodes whose numbers are below `episodes`."""
-        return self._reader.read(look, episodes)
 
     def adopt(self, moments: Moments, *, episodes: int, is_late: bool = False) -> Standard:
         """Return the standard of these moments, which takes the place of any earlier one.
@@ -193,9 +181,6 @@ class RunEffects:
     def _new_outputs(self) -> RunOutputs:
         return RunOutputs(self._context, self._folder, self._master, self._promises.waivers, self.new_spool)
 
-    def _new_reader(self, before: Look) -> EffectReader:
-        return EffectReader(self._renaming, before, self._promises, began_s=self._timestamp_ms / 1000)
-
     def _load(self) -> CopyTable:
         return CopyTable(self._parts_of_copies())
 
@@ -217,7 +202,7 @@ class RunEffects:
         self, look: Look, own: Sequence[Copy], load: CopyTable, *, under_way: int = 0
     ) -> tuple[list[Copy], Comparison]:
         """Return the episodes that were sent, and which of them differ in a look."""
-        assert self.standard is not None
+        assert self.standard is not None and self._reader is not None
         episodes = self._episodes(own, load) + under_way
         if not self._is_large(look):
             sent = [*own, *load]
