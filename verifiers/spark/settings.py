@@ -9,13 +9,13 @@ driver's address is `SPARK_LOCAL_IP`, or else the address of this machine from w
 """
 
 import os
+import sys
 from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from pathlib import Path
 
 import pyspark
 
-import onceproof
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
 from onceproof.verifiers.spark import jvm, python_daemon, size, sources, values
@@ -42,7 +42,7 @@ def _python_workers(master: str) -> dict[str, str]:
         return {}
     return {
         "spark.python.daemon.module": python_daemon.__name__,
-        "spark.executorEnv.PYTHONPATH": str(Path(onceproof.__file__).absolute().parents[1]),
+        "spark.executorEnv.PYTHONPATH": str(Path(sys.modules["onceproof"].__path__[0]).absolute().parent),
     }
 
 
