@@ -14,6 +14,7 @@ import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, fields, replace
 from decimal import Decimal
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -141,7 +142,7 @@ def write(
         episodes_of_moments=measurement.episodes,
         outputs=list(map(written_table.description, look)),
         episodes=episodes,
-        highest_ids=sorted(set(numbers.highest_ids(look))),
+        highest_ids=_highest_ids(look, is_backdrop),
     )
     folder.mkdir(parents=True)
     (folder / STANDARD_FILE).write_text(json.dumps(_DOCUMENT.dump_python(document), default=sorted) + "\n")
@@ -187,6 +188,14 @@ def read(folder: Path, promises: Promises) -> Evidence:
 def read_copies(paths: Iterable[Path]) -> list[Copy]:
     """Read files of the table `copies`."""
     return list(CopyTable(paths))
+
+
+def _highest_ids(look: Sequence[Written], is_backdrop: IsBackdrop) -> list[int]:
+    tables = []
+    for table in (output for output in look if output.is_table):
+        rows = zip_longest(table.items, is_backdrop(table))
+        tables.append(replace(table, items=[row for row, is_left_out in rows if not is_left_out]))
+    return sorted(set(numbers.highest_ids(tables)))
 
 
 def _bare(call: Call | None) -> Call | None:

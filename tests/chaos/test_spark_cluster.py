@@ -20,6 +20,7 @@ from onceproof.harness.record import results
 from onceproof.verifiers.judge import judge as judge_folder
 from tests.kafka_writer import batch
 from tests.mutants.catalogue import MUTANTS, Mutant
+from tests.tangled_shop import Shop
 from tests.unit.test_audit import committed, decided, directory, records
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.containers]
@@ -202,3 +203,25 @@ def test_a_command_says_so_in_one_line(master: str, share: Path, tmp_path: Path)
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (3, "", 1), done.stderr[-2000:]
     assert "waited 60 s for an executor" in done.stderr
     assert not (there / "results.json").exists()
+
+
+_COMPARE = """
+import sys
+from pathlib import Path
+from onceproof.verifiers.evidence import episode_comparison
+from tests.tangled_shop import PROMISES
+
+episode_comparison.ONE_TASK_MAX = 0
+print(sorted(episode_comparison.of_running(sys.argv[1], Path(sys.argv[2]), PROMISES).suspects))
+"""
+
+
+def test_episodes_are_compared_whether_or_not_the_executors_have_onceproof(master: str, share: Path) -> None:
+    shop = Shop(1)
+    shop.send_load(100)
+    shop.store(share / "episodes")
+    suspects = {
+        subprocess.check_output([sys.executable, "-c", _COMPARE, url, share / "episodes"], timeout=_DEADLINE_S)
+        for url in (master, "local-cluster[1,2,1024]", "local[2]")
+    }
+    assert len(suspects) == 1
