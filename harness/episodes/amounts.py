@@ -43,6 +43,15 @@ def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tup
     return next(iter(fits.items()), None)
 
 
+def is_multiple(moved: Moves, states: Sequence[Sequence[Effect]]) -> bool:
+    """Return whether the amounts have moved as consecutive steps do that come several more times."""
+    for _, of_steps in _spans(states):
+        times = {moved[name] / amount for name, amount in of_steps.items()} if of_steps.keys() == moved.keys() else ()
+        if len(times) == 1 and all(factor > 1 and factor == int(factor) for factor in times):
+            return True
+    return False
+
+
 def can_give(moved: Moves, of_steps: Sequence[Moves], happened: Happened) -> bool | None:
     """Return whether any steps, each dropped or else repeated any number of times, move the amounts by just so much.
 

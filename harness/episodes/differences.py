@@ -104,6 +104,10 @@ class Difference(Doubted):
         """Whether it is exactly what repeated steps give."""
         return self.happened == "repeated"
 
+    def is_loss_of(self, step: int) -> bool:
+        """Return whether it is the loss of just this step."""
+        return self.cls == "lost" and self.steps == (step,)
+
     def is_about(self, steps: Collection[int]) -> bool:
         """Return whether one of these steps may have to do with it."""
         return any(step in steps for step in self.steps) if self.steps else bool(steps)

@@ -13,7 +13,7 @@ that is measured, and from then on only for what differs in its end too.
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from onceproof.harness.episodes import histories
+from onceproof.harness.episodes import amounts, histories
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.effect import REPEATED, STATUS, UNSTORED_ID, Effect
@@ -126,7 +126,7 @@ class Doubts:
 
     def _may_explain(self, end: End, copy: Copy, difference: Difference) -> bool:
         """Return whether an episode may have gone as a history did, which differs on the same output."""
-        if difference.is_repeat:
+        if difference.is_repeat or self._is_repeated_often(copy, difference):
             return comparable(difference.extra) <= comparable(end.effects)
         if not end.is_answered_as(self._standard.statuses):
             return True  # its API has refused that order, so nothing shows what its consumers would do
@@ -143,6 +143,13 @@ class Doubts:
         actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
         signs = {effect.without_amounts() for effect in new} - {effect.without_amounts() for effect in usual}
         return not signs or any(effect.without_amounts() in signs for effect in actual)
+
+    def _is_repeated_often(self, copy: Copy, difference: Difference) -> bool:
+        if difference.cls != "wrong-aggregate" or difference.happened or difference.output not in self._effects.tables:
+            return False
+        beginnings = self._standard.beginnings[: copy.length + 1]
+        states = [[row for row in effects if row.output == difference.output] for effects in beginnings]
+        return amounts.is_multiple(amounts.moves(difference.missing, difference.extra), states)
 
 
 def _kind_of(difference: Difference) -> str:

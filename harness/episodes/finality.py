@@ -88,9 +88,12 @@ class Finality:
                 lane = record.output, partition
                 self._retried_until[lane] = max(offset, self._retried_until.get(lane, -1))
 
-    def add(self, copy: Copy, differences: Sequence[Difference]) -> list[Difference]:
-        """Return the differences of an episode, each with its patience, and with a doubt if it is not final."""
-        holders = list(self._holders(copy, differences))
+    def add(self, copy: Copy, differences: Sequence[Difference], explained: Sequence[Difference]) -> list[Difference]:
+        """Return the differences of an episode, each with its patience, and with a doubt if it is not final.
+
+        A row may hold work also if an allowed ending has `explained` it.
+        """
+        holders = list(self._holders(copy, [*differences, *explained]))
         is_waiting, wanted = self._only_wait(copy, holders)
         if is_waiting:
             differences = [self._as_stuck(copy, difference) for difference in differences]
@@ -164,7 +167,7 @@ class Finality:
         if len(ends) < len(hurried):
             return False, hurried
         actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
-        waiting = set()
+        waiting: set[Effect] = set()
         for end in ends:
             withheld = comparable(end.withheld)
             earlier = comparable(self._standard.beginnings[end.history.awaited])

@@ -6,8 +6,7 @@
     has no known outcome     either one
     reports a failure        the same for that call, if the user has listed this response in `endings`
 
-Kafka writes several records atomically only in a transaction. So a call that is not acknowledged, and only adds records
-to one at-least-once topic, may have any of them. The user's `endings` are allowed ends too.
+A batch may also have a part of its records (`batches`), and the user may allow other `endings`.
 """
 
 from collections import Counter
@@ -16,10 +15,11 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 
 from onceproof.harness.episodes import endings, histories
+from onceproof.harness.episodes.batches import Batches
 from onceproof.harness.episodes.comparison import Comparison
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
-from onceproof.harness.episodes.effect import GENERATED_ID, Effect
+from onceproof.harness.episodes.effect import Effect, is_amount
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -28,12 +28,13 @@ from onceproof.harness.episodes.standard import Standard
 class Match:
     """How an episode differs from the nearest of its allowed ends, and how many of its steps may have taken effect.
 
-    `ending` has the effects that show another ending which the user allows.
+    `ending` has the effects that show another ending which the user allows, and that has `explained` some differences.
     """
 
     differences: Sequence[Difference]
     lengths: tuple[int, ...]
     ending: frozenset[Effect] = frozenset()
+    explained: Sequence[Difference] = ()
 
 
 class Matcher:
@@ -44,6 +45,13 @@ class Matcher:
         self._promises = promises
         self._tables = tables
         self._comparison = Comparison(standard, promises, tables)
+        self._batches = Batches(standard, promises, tables)
+        self._clean_rejections: set[tuple[int, int]] = set()
+
+    def note_rejection(self, copy: Copy, effects: Sequence[Effect]) -> None:
+        """Learn from an episode whose last call was rejected whether such a rejection can leave nothing."""
+        if not _wrong(self._comparison.differences(copy.length - 1, effects)):
+            self._clean_rejections.add((copy.length, copy.status))
 
     def match(self, copy: Copy, effects: Sequence[Effect]) -> Match:
         """Return how the effects of an episode fit its allowed ends."""
@@ -52,8 +60,11 @@ class Matcher:
             match = self._with_or_without_last_call(copy, effects, match.differences)
         differences = self._without_failed_calls(copy, effects, match.differences)
         if marked := endings.marks(differences, self._standard, self._promises):
-            differences = list(endings.unexplained(differences, marked, self._standard, self._promises))
-        return replace(match, differences=differences, ending=frozenset(map(Effect.without_amounts, marked)))
+            left = list(endings.unexplained(differences, marked, self._standard, self._promises))
+            explained = [difference for difference in differences if difference not in left]
+            ending = frozenset(map(Effect.without_amounts, marked))
+            return replace(match, differences=left, ending=ending, explained=explained)
+        return replace(match, differences=differences)
 
     def _with_or_without_last_call(
         self, copy: Copy, effects: Sequence[Effect], with_last: Sequence[Difference]
@@ -72,6 +83,8 @@ class Matcher:
             return Match(differences=without_last, lengths=(step, copy.length) if is_hidden else (step,))
         if copy.ending == "rejected":
             differences = self._after_rejection(copy, begun, without_last, is_whole=not _wrong(with_last))
+        elif unsent := self._batches.unsent(step, effects):
+            differences = list(self._batches.without(step, unsent, with_last))
         else:
             differences = self._half_done(step, begun, with_last, without_last)
         return Match(differences=differences, lengths=(step, copy.length))
@@ -82,9 +95,7 @@ class Matcher:
         removed = self._standard.removed_by(step)
         if difference.output in self._standard.responses:
             return False
-        if any(effect in added for effect in difference.extra) or any(
-            effect in removed for effect in difference.missing
-        ):
+        if not (set(added).isdisjoint(difference.extra) and set(removed).isdisjoint(difference.missing)):
             return True
         # An unknown row in the place of one of an earlier step is that step's.
         is_written = any(effect.output == difference.output for effect in self._standard.stored(added))
@@ -93,14 +104,15 @@ class Matcher:
     def _after_rejection(
         self, copy: Copy, begun: set[str], differences: Sequence[Difference], *, is_whole: bool
     ) -> list[Difference]:
-        """Only a sample that is rejected alike shows what a rejection may leave, such as a row in an audit log."""
+        """Only a call that is rejected alike shows what a rejection may leave, such as a row in an audit log."""
         alike = [step for step, status in enumerate(self._standard.statuses) if status == copy.status]
         alike = [step for step in alike if step not in self._standard.reading_steps]
         excused = {effect.output for step in alike for effect in self._standard.added_by(step)}
+        is_shown = alike or (copy.length, copy.status) in self._clean_rejections
 
         def judged(difference: Difference) -> Difference:
             is_of_success = self._standard.known.issuperset(difference.extra)
-            if is_whole or (alike and is_of_success and difference.output not in excused):
+            if is_whole or (is_shown and is_of_success and difference.output not in excused):
                 return _as_phantom(difference, copy.length - 1)
             return replace(difference, is_allowed=False).in_doubt("differs")
 
@@ -108,18 +120,13 @@ class Matcher:
 
     def _half_done(
         self, step: int, begun: set[str], with_last: Sequence[Difference], without_last: Sequence[Difference]
-    ) -> Sequence[Difference]:
+    ) -> list[Difference]:
         """The tables say whether a call has happened. Records of one that has not are phantoms."""
         wrong = _wrong(with_last)
-        lacking = {difference.output for difference in wrong if difference.happened == "dropped"}
-        if any(map(self._may_repeat, begun & lacking)):  # its rows may follow from just the records that are there
-            if self._only_adds_records(step):
-                return [difference for difference in with_last if not _is_loss_of(step, difference)]
-            return [_in_doubt_if_about(step, difference) for difference in with_last]
         if not begun.isdisjoint(self._tables) or all(difference.output not in self._tables for difference in wrong):
-            return with_last
+            return list(with_last)
         if any(difference.doubts and difference.output not in self._standard.reads for difference in wrong):
-            return with_last  # a table may follow from a topic, and then its rows are only late
+            return list(with_last)  # a table may follow from a topic, and then its rows are only late
         return [_as_phantom(other, step) if other.output in begun else other for other in without_last]
 
     def _without_failed_calls(
@@ -136,10 +143,11 @@ class Matcher:
         failed = {step for report in reports for step in report.steps}
         left = [difference for difference in differences if difference not in reports]
         for step in failed:
-            losses = [difference for difference in left if _is_loss_of(step, difference)]
-            missing = Counter(effect for difference in losses for effect in difference.missing)
-            if self._written_by(step) <= missing or self._only_adds_records(step):
+            losses = [difference for difference in left if difference.is_loss_of(step)]
+            if self._written_by(step) <= Counter(effect for difference in losses for effect in difference.missing):
                 left = [difference for difference in left if difference not in losses]
+            elif unsent := self._batches.unsent(step, effects):
+                left = list(self._batches.without(step, unsent, left))
         if not any(difference.is_about(self._standard.with_followers(failed)) for difference in _wrong(left)):
             return left
         without_failed = histories.one_at_a_time(step for step in range(copy.length) if step not in failed)
@@ -147,6 +155,8 @@ class Matcher:
         if end is not None and self._lasting(end.effects) == self._lasting(effects):
             return []
         wanted = [without_failed] if end is None and without_failed.steps else []
+        if not wanted and not any(map(_names_parts, reports)):
+            return left
         return [*left, *(report.in_doubt("other-response", wanted) for report in reports)]
 
     def _written_by(self, step: int) -> Counter[Effect]:
@@ -158,30 +168,15 @@ class Matcher:
     def _is_compared(self, effect: Effect) -> bool:
         return effect.output not in self._standard.responses and not self._promises.waives(effect.output)
 
-    def _only_adds_records(self, step: int) -> bool:
-        """Return whether a call only adds records to one topic, and would add the same ones if it came again."""
-        written = (*self._standard.added_by(step), *self._standard.removed_by(step))
-        stored = [effect for effect in written if effect.output not in self._standard.responses]
-        outputs = {effect.output for effect in stored}
-        if len(outputs) != 1 or self._standard.emptied or self._standard.shares_rows:
-            return False
-        return all(map(self._may_repeat, outputs)) and not any(GENERATED_ID in effect.content for effect in stored)
-
-    def _may_repeat(self, output: str) -> bool:
-        return output not in self._tables and self._promises.guarantee(output) == "at-least-once"
-
 
 def _wrong(differences: Sequence[Difference]) -> list[Difference]:
     return [difference for difference in differences if not difference.is_allowed]
 
 
-def _is_loss_of(step: int, difference: Difference) -> bool:
-    return difference.cls == "lost" and difference.steps == (step,)
-
-
-def _in_doubt_if_about(step: int, difference: Difference) -> Difference:
-    is_covered = difference.cls != "duplicate" and difference.is_about([step])
-    return difference.in_doubt("part-of-batch") if is_covered else difference
+def _names_parts(report: Difference) -> bool:
+    """Return whether a response counts or lists its failures, so that its caller can send a part of the call again."""
+    changed = report.extra[0].cells.items() - report.missing[0].cells.items()
+    return len(changed) > 1 or any("[" in path or is_amount(text) for path, text in changed)
 
 
 def _as_phantom(difference: Difference, step: int) -> Difference:

@@ -3,9 +3,10 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from operator import eq
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import endings, finality, orphans, shared
+from onceproof.harness.episodes import amounts, endings, finality, orphans, shared
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, joined
 from onceproof.harness.episodes.doubts import Doubts
@@ -102,7 +103,7 @@ def of_run(
         differences = matches[copy.episode].differences
         allowed = [difference for difference in differences if difference.is_allowed]
         if wrong := [difference for difference in differences if not difference.is_allowed]:
-            wrong = final.add(copy, list(doubts.add(copy, wrong)))
+            wrong = final.add(copy, list(doubts.add(copy, wrong)), matches[copy.episode].explained)
         damages += [(copy, difference) for difference in (*joined(wrong), *joined(allowed))]
     other_endings = sum(bool(match.ending) for match in matches.values())
     totals = []
@@ -129,6 +130,9 @@ def _matches(
     matcher = Matcher(standard, promises, effects.tables)
     unseen = UnseenCalls(standard, promises, effects.tables)
     for copy in copies:
+        if copy.ending == "rejected":
+            matcher.note_rejection(copy, effects.of_episodes.get(copy.episode, ()))
+    for copy in copies:
         own = effects.of_episodes.get(copy.episode, ())
         match = matcher.match(copy, own)
         if copy.ending or copy.retried:
@@ -152,6 +156,7 @@ def _open_episodes(
     """Return the episodes whose share in the totals is not known."""
     if not all(copy.in_order for copy in copies):
         return OpenEpisodes(episodes=len(copies), doubt="no-order", may_exceed=True)
+    damages = [(copy, difference) for copy, difference in damages if not _only_counts_otherwise(difference)]
     doubts = {doubt for _, difference in damages for doubt in difference.doubts}
     may_exceed = bool(other_endings or doubts & {"ends-otherwise", "overtaken"})
     if not is_at_rest:
@@ -159,3 +164,10 @@ def _open_episodes(
     unsettled = finality.UNSETTLED | {"other-response", "part-of-batch"}
     count = other_endings + len({copy.episode for copy, difference in damages if difference.doubts & unsettled})
     return OpenEpisodes(episodes=count, doubt="ends-otherwise" if other_endings else "may-come", may_exceed=may_exceed)
+
+
+def _only_counts_otherwise(difference: Difference) -> bool:
+    """Return whether rows differ only in numbers that have risen, as a count of attempts does. They move no total."""
+    words = ({effect.without_amounts() for effect in effects} for effects in (difference.missing, difference.extra))
+    has_risen = all(move > 0 for move in amounts.moves(difference.missing, difference.extra).values())
+    return "ends-otherwise" in difference.doubts and bool(difference.fields) and eq(*words) and has_risen

@@ -35,7 +35,7 @@ class Total(NamedTuple):
 class OpenEpisodes(NamedTuple):
     """So many episodes may lack any of their steps in the totals, for the reason `doubt`.
 
-    They `may_exceed` their share too, if they have ended in another way.
+    If they have ended in another way, they `may_exceed` that by as much again, as with a counted compensation.
     """
 
     episodes: int
@@ -177,12 +177,14 @@ def _may_be_due_to(unsettled: OpenEpisodes, difference: SharedDifference, by_len
     """Return whether the open episodes can have moved a total by so much. `by_length` has what their steps move it."""
     if not unsettled.episodes:
         return False
-    if not by_length or (unsettled.may_exceed and difference.went_too_far):
+    if not by_length:
         return True
     of_steps = [after - before for before, after in pairwise(by_length)]
     raised = sum(move for move in of_steps if move > 0)
     lowered = sum(move for move in of_steps if move < 0)
-    return unsettled.episodes * lowered <= difference.expected - difference.actual <= unsettled.episodes * raised
+    margin = raised - lowered if unsettled.may_exceed else 0
+    shortfall = (difference.expected - difference.actual) / unsettled.episodes
+    return lowered - margin <= shortfall <= raised + margin
 
 
 def _is_cursor(difference: SharedDifference, first: Decimal | None, standard: Standard, effects: Effects) -> bool:

@@ -7,6 +7,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 7  `***` for the secrets of commands, variables and URLs; `model.deleted`, the trait `backlog`,
                    `stated`, `cluster.proof`, `cluster.commands`
                 8  `episodes`, `effects`; inputs' `samples`, `rename`; outputs' `guarantee`, `latest`
+                9  `episodes.always_finishes`
     history     4  `fault-outcome`
                 5  `aged`, `ageing-awaited`, `power-lost`, `load-held`, `partitions-added`, `topic-recreated`
                 6  `kill-aimed`, `output-maintained`, stores' commits; failures' `code`, `partitions`, `since`

@@ -1,7 +1,7 @@
 """Count the inputs of several findings, each input once.
 
-A range has its first and last offset and the number of its inputs, but not which offsets between the two are meant.
-So where ranges with such gaps overlap, only bounds are known:
+A range has its first and last offset and the number of its inputs, but may not say which offsets between the two are
+meant. So where ranges with such gaps overlap, only bounds are known:
 
     orders    offsets 10 to 19, 10 inputs
     invoices  offsets 15 to 24, 10 inputs      together 15
@@ -9,9 +9,9 @@ So where ranges with such gaps overlap, only bounds are known:
 """
 
 from bisect import bisect_left
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from itertools import accumulate
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import accumulate, pairwise
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
@@ -34,13 +34,24 @@ class Count:
 def distinct_inputs(findings: Sequence[Finding]) -> Count:
     """Return how many different inputs these findings affect; at least 0 if none of them has counted its inputs."""
     placed = [finding for finding in findings if _is_placed(finding)]
-    by_partition = grouped(((span.topic, span.partition), span) for finding in placed for span in finding.ranges)
+    whole = (piece for finding in placed for span in finding.ranges for piece in _between_gaps(span))
+    by_partition = grouped(((span.topic, span.partition), span) for span in whole)
     bounds = [_bounds(spans) for spans in by_partition.values()]
     in_ranges = sum(least for least, _ in bounds)
     least = max([in_ranges, *(finding.inputs or 0 for finding in findings)])
     most = sum(most for _, most in bounds)
     most += sum(finding.inputs or 0 for finding in findings if not _is_placed(finding))
     return Count(least=least, is_exact=least >= most and all(map(_has_counted_all, findings)))
+
+
+def _between_gaps(span: InputRange) -> Iterator[InputRange]:
+    """Yield the parts of a range between its known gaps; without any, the range itself."""
+    if not span.gaps:
+        yield span
+        return
+    for before, after in pairwise([span.first - 1, *span.gaps, span.last + 1]):
+        if inputs := after - before - 1:
+            yield replace(span, first=before + 1, last=after - 1, inputs=inputs, gaps=[])
 
 
 def _is_placed(finding: Finding) -> bool:

@@ -82,6 +82,7 @@ class InputRange:
     - `fault`: the fault that is nearest to them; empty if the run had none.
     - `ambiguous`: whether other inputs give the same rows, as in a count. These are then the nearest to a fault or a
       restart.
+    - `gaps`: the offsets between the first and the last that are not among these inputs, if they are known.
     """
 
     happened: Happened
@@ -92,6 +93,7 @@ class InputRange:
     inputs: int
     fault: str = ""
     ambiguous: bool = False
+    gaps: list[int] = field(default_factory=list, compare=False)
 
 
 @dataclass(frozen=True, kw_only=True)

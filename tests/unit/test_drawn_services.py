@@ -91,7 +91,7 @@ def test_a_deleted_row_damages_one_episode(family, traits, table):
 
 def test_work_under_a_long_lease_is_missing_at_rest_and_is_no_damage():
     service = _first_service("outboxes", mistake="", guarantee_of_topic="at-least-once")
-    design = replace(service.design, outbox=replace(service.design.outbox, lease_s=3600))
+    design = replace(service.design, outbox=replace(service.design.outbox, lease_s=300))
     world = _loaded(replace(service, design=design, faults={"kill": 0.1}))
     at_rest = world.settle()
     assert not truth.damage(world)

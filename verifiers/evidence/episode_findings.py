@@ -168,15 +168,15 @@ class _Teller:
 
     def _ranges(self, damages: Sequence[Damage], happened: Happened) -> Iterator[InputRange]:
         """Yield the steps to which this has happened. Between them may lie others that leave no trace on the output."""
-        places = sorted(
+        places = {
             (index, offset, copy.ended if copy.ending else copy.began)
             for copy, difference in damages
             if difference.happened == happened
             for _, index, offset in (self._inputs[copy.episode, step] for step in difference.steps)
             if offset is not None
-        )
+        }
         runs: list[list[tuple[int, int, float]]] = []
-        for index, offset, began in places:
+        for index, offset, began in sorted(places):
             if not runs or runs[-1][-1][0] != index or offset - runs[-1][-1][1] > 2 * len(self._samples):
                 runs.append([])
             runs[-1].append((index, offset, began))
@@ -192,6 +192,7 @@ class _Teller:
                 last=run[-1][1],
                 inputs=len(run),
                 fault=begun[-1][0] if begun else "",
+                gaps=sorted(set(range(run[0][1], run[-1][1])).difference(offset for _, offset, _ in run)),
             )
 
 

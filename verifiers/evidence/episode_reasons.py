@@ -1,6 +1,6 @@
 """Make reasons of the differences of episodes that are no findings: one for each output and doubt."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
@@ -121,10 +121,23 @@ def of_outcome(outcome: Outcome, blame: Blame, undisturbed: Outcome) -> Iterator
         for copy, difference in every
         if not blame.is_proved(difference)
     )
+    told = _inputs((copy, difference) for copy, difference in every if blame.is_proved(difference))
     for (why, output, _), alike in kinds.items():
+        untold = _inputs(alike) - told
+        told |= untold
         modes = {copy.mode for copy, difference in undisturbed.damages if difference.output == output}
         batching = ", but only if their steps come in one batch" if modes == {"burst"} else ""
-        yield _about(alike, _REASONS[why], batching)
+        yield replace(_about(alike, _REASONS[why], batching), inputs=len(untold) or None)
+
+
+def _inputs(differences: Iterable[_Open]) -> set[tuple[int, int]]:
+    """Return the episode and the step of their inputs. Where the steps are not known, the last one stands for them."""
+    return {
+        (copy.episode, step)
+        for copy, difference in differences
+        if copy and isinstance(difference, Difference)
+        for step in difference.steps or (copy.length - 1,)
+    }
 
 
 def _about(alike: Sequence[_Open], reason: Reason, batching: str) -> Reason:

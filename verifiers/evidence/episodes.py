@@ -136,7 +136,6 @@ def of_run(tables: Tables) -> StoredEpisodes:
 
 
 @cached
-@cached
 def of_control(tables: Tables) -> StoredEpisodes | None:
     """Return those of its control run, if it has had one."""
     return StoredEpisodes(tables, evidence.OF_CONTROL) if (tables.folder / evidence.OF_CONTROL).is_dir() else None

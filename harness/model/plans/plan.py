@@ -25,7 +25,7 @@ from onceproof.harness.model.scenarios.scenario import Scenario, recorded
 from onceproof.harness.model.spec import FaultSpec, Strict
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 8
+SCHEMA_VERSION = 9
 TAIL_S = 1.5
 _STATED_SINCE = 7
 _ORDERED = ("inputs", "outputs", "app.stages")
@@ -153,7 +153,7 @@ def read(path: Path) -> Plan:
         path,
         schema_version=SCHEMA_VERSION,
         missing="every run's folder should have a plan.json",
-        older=[1, 2, 3, 4, 5, 6, 7],
+        older=[1, 2, 3, 4, 5, 6, 7, 8],
     )
     stored = documents.parse(path, raw, _DOCUMENT)
     for key, names in stored.order.items():

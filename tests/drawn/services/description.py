@@ -20,7 +20,7 @@ class Description:
         self._programs = {}
         self._outputs = {}
         self._waivers = {}
-        self.has_long_lease = False
+        self.lease_s = 0
         self._episodes = {}
 
     def add_record(self, topic, key, value):
@@ -67,8 +67,9 @@ class Description:
         self._episodes.setdefault("endings", {})[field] = list(values)
 
     def as_mapping(self, *, promises_to_finish=True):
-        """Return what its TOML file would have. The owner of a service without long leases may promise more."""
-        finishes = {"always_finishes": True} if promises_to_finish and not self.has_long_lease else {}
+        """Return what its TOML file would have. An owner who promises that says how long its leases are, too."""
+        finishes = {"always_finishes": True} if promises_to_finish else {}
+        done = {"done": {"by": f"quiet: {self.lease_s + 60}s"}} if promises_to_finish and self.lease_s > 60 else {}
         return {
             "name": "drawn",
             "about": "A drawn service.",
@@ -78,6 +79,7 @@ class Description:
             "outputs": self._outputs,
             "episodes": self._episodes | finishes,
             "effects": {"waive": self._waivers},
+            **done,
         }
 
     def _add_output(self, program, name, guarantee, **keys):

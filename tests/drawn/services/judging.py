@@ -35,6 +35,8 @@ def judge(world, *, promises_to_finish):
     described = scenario.parse(tables, where="drawn.toml")
     promised = promises.of_scenario(described)
     load = _load(world, promised)
+    if described.done.quiet_s:
+        load = replace(load, last=world.settle(described.done.quiet_s))
     standard, outcome = load.judge(promised)
     blame = Blame(outcome, standard, promised)
     if blame.needs_control or outcome.histories:

@@ -36,7 +36,7 @@ def draw_outbox(dice, names):
         marks=dice.choice([None, None, (False, True), (0, 1), words, (None, "time")]),
         attempts=dice.choice(["", "", names.attempts()]),
         waives_attempts=dice.random() < 0.75,
-        lease_s=dice.choice([0, 0, 0, 0, 20, 3600]),
+        lease_s=dice.choice([0, 0, 0, 0, 20, 300]),
         poll_s=dice.choice([0.002, 0.02, 0.1]),
         batch_max=dice.choice([1, 5, 50]),
     )
@@ -44,7 +44,7 @@ def draw_outbox(dice, names):
 
 def describe_outbox(design, description, program):
     """A table that is empty at rest is not drafted."""
-    description.has_long_lease = design.lease_s > 60
+    description.lease_s = design.lease_s
     if design.marks:
         description.add_table(program, design.table)
     if design.attempts and design.waives_attempts:
