@@ -8,7 +8,7 @@ service.run(redelivers).differences     # as a run does, in which a fault change
 import sqlite3
 import time
 import tomllib
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import chdir, closing, nullcontext
 from dataclasses import replace
 from itertools import islice, zip_longest
@@ -76,6 +76,7 @@ class World:
         self.topics = {}
         self.memory = {}
         self.copies = []
+        self.statuses = defaultdict(list)
         self.failures = []
         self.draining_s = 0.0
         self.safe_quiet_s = 0

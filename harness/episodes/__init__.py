@@ -12,13 +12,16 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     reading, links      rows and records as effects, and to which episode each belongs
     numbers             the fields that hold numbers which the program has drawn
     effect, standard    an effect, and those that each episode must have
-    differences         what is wrong with the effects of one episode
-    calls, endings      the same if its last request was not acknowledged, or if it may end otherwise
-    batches             the same if it may have taken effect in part, or reports a failure inside a 200
-    overtaking          the same if a request may have overtaken an earlier one
-    orphans             the effects of a request whose response, with their id, has not come
+    histories           the other ways to send the samples, whose ends decide doubts
+    differences         what is wrong with the effects of one episode on one output
+    match               has an episode its effects? It asks `comparison`, `batches` and `endings`
+    comparison          the differences from one end, with `states`, `amounts`, `guarantees` and `generated_ids`
+    orphans, unseen     the effects of a request whose response has not come, and what no effect shows of it
     shared              what is wrong with the effects that belong to no single episode
-    outcome             both, for a whole run
+    doubts              which differences a correct program might have left
+    finality            can something still come?
+    outcome             all that, for a whole run
+    blame               whose fault is it?
     mirrors/            a topic that, folded, must equal a table
     promises            what the description allows
     blind_spots         what a standard cannot show

@@ -10,7 +10,7 @@ from decimal import Decimal
 from functools import lru_cache
 from itertools import pairwise
 
-from onceproof.harness.episodes.differences import Happened
+from onceproof.harness.episodes.differences import Difference, Happened
 from onceproof.harness.episodes.effect import Effect
 
 Moves = dict[tuple[str, str], Decimal]
@@ -28,6 +28,12 @@ def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
     return {name: amount for name, amount in rounded.items() if amount}
 
 
+def in_fields(of_step: Moves, moved: Moves) -> Moves:
+    """Return the moves of a step in the fields that have moved. Beside a sum, a row may have numbers that are set."""
+    fields = {path for _, path in moved}
+    return {name: amount for name, amount in of_step.items() if name[1] in fields}
+
+
 def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tuple[int, ...]] | None:
     """Return the fewest consecutive steps whose loss or repetition moves the amounts by just so much.
 
@@ -35,12 +41,24 @@ def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tup
     """
     undone = {name: -amount for name, amount in moved.items()}
     fits: dict[Happened, tuple[int, ...]] = {}
+    in_part: tuple[int, ...] = ()
     for steps, of_steps in _spans(states) if moved else ():
         if of_steps in (moved, undone):
             fits.setdefault("repeated" if of_steps == moved else "dropped", steps)
+        elif in_fields(of_steps, moved) == moved and min(moved.values()) > 0:
+            in_part = in_part or steps
     if len(fits) > 1:  # a repeated withdrawal and a lost deposit give the same
         return "", ()
-    return next(iter(fits.items()), None)
+    return next(iter(fits.items()), ("repeated", in_part) if in_part else None)
+
+
+def have_only_risen(difference: Difference) -> bool:
+    """Return whether effects differ only in numbers that are higher, as a count of attempts does."""
+    expected, actual = (
+        {effect.without_amounts() for effect in some} for some in (difference.missing, difference.extra)
+    )
+    has_risen = all(move > 0 for move in moves(difference.missing, difference.extra).values())
+    return bool(difference.fields) and expected == actual and has_risen
 
 
 def is_multiple(moved: Moves, states: Sequence[Sequence[Effect]]) -> bool:

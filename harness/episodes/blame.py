@@ -25,14 +25,14 @@ from typing import Literal, NamedTuple
 from onceproof.harness.episodes import shared
 from onceproof.harness.episodes.copies import first_of_load
 from onceproof.harness.episodes.differences import Difference
-from onceproof.harness.episodes.finality import Damage
+from onceproof.harness.episodes.finality import Damage, has_halted
 from onceproof.harness.episodes.histories import comparable
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.record.events import FaultBegins, FaultHealed, FaultOutcome, Stalled, WorkloadFailed
+from onceproof.harness.record.events import FaultBegins, FaultHealed, FaultOutcome
 from onceproof.harness.record.history import Events
 
 Objection = Literal["", "no-control-run", "episodes-differ-without-faults"]
@@ -116,7 +116,7 @@ def calm_since(scenario: Scenario, events: Events) -> float | None:
     """
     healed = {event.fault: event.at for event in events.of(FaultHealed)}
     begun = {event.fault for event in events.of(FaultBegins)}
-    if not begun or not begun <= healed.keys() or events.first(Stalled) or events.first(WorkloadFailed):
+    if not begun or not begun <= healed.keys() or has_halted(events):
         return None
     if any(getattr(spec, "in_control_run", None) for spec in scenario.faults):
         return None

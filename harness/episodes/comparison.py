@@ -78,9 +78,15 @@ class Comparison:
         """Classify a difference with effects that the episode should not have at all."""
         difference = Difference(output=output, cls="wrong-aggregate", missing=missing, extra=extra)
         moved = amounts.moves(missing, extra)
-        fit = amounts.fit(moved, self._states_of(output, length))
+        states = self._states_of(output, length)
+        fit = amounts.fit(moved, states)
         if any(self._states.is_other(effect, is_explained=fit is not None) for effect in extra):
-            return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
+            # A number that is always 1 may count attempts. If it is all that the samples write, it may be the result.
+            is_only_result = self._standard.outputs == {output} and amounts.have_only_risen(difference)
+            if is_only_result:
+                difference = guarantees.unless_added_up(difference, "ends-otherwise", self._standard, states)
+            if difference.doubts or not is_only_result:
+                return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
         if not missing and any(map(self._states.has_new_words, extra)):  # such as a note on a duplicate
             return replace(difference, cls="corrupted").in_doubt("differs")
         if all(TIME in effect.key for effect in extra) and not moved:

@@ -28,7 +28,7 @@ from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.episodes.states import States
-from onceproof.harness.record.events import Noted
+from onceproof.harness.record.events import Noted, Stalled, WorkloadFailed
 from onceproof.harness.record.events.of_faults import WAIT_CUT_SHORT
 from onceproof.harness.record.history import Events
 
@@ -106,6 +106,10 @@ class Finality:
     def add_to_total(self, total: SharedDifference) -> SharedDifference:
         """Return the difference of a total with its patience."""
         return _with_patience(total, SURPLUS_S if total.went_too_far else self._patience_s({total.output}))
+
+    def may_empty(self, differing: Iterable[str]) -> bool:
+        """Return whether the program may yet empty one of the tables that differ, as it does an outbox."""
+        return not self._promises.always_finishes and not set(self._standard.emptied).isdisjoint(differing)
 
     def _final(self, copy: Copy, difference: Difference, held_steps: Collection[int], patience_s: float) -> Difference:
         if difference.cls == "duplicate":  # nothing that comes later can undo it
@@ -194,6 +198,11 @@ class Finality:
             effect.output == difference.output and effect in actual and effect not in difference.missing
             for effect in written
         )
+
+
+def has_halted(events: Events) -> bool:
+    """Return whether the program has hung or crashed for good, so that it has not come to rest."""
+    return bool(events.first(Stalled) or events.first(WorkloadFailed))
 
 
 def rested_s(events: Events) -> float:

@@ -7,12 +7,13 @@
 A history in which each step comes twice shows whether it does. An average or a maximum would not.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
 
 from onceproof.harness.episodes import amounts, histories
-from onceproof.harness.episodes.differences import Difference, Happened
+from onceproof.harness.episodes.differences import Difference, Doubt, Happened
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
@@ -34,17 +35,29 @@ def apply(
         return difference
     if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
         return difference  # a repeat adds records, and does not change their text
-    if states is None or difference.cls != "wrong-aggregate":
+    moved = amounts.moves(difference.missing, difference.extra)
+    expected, actual = (Counter(map(Effect.without_amounts, some)) for some in (difference.missing, difference.extra))
+    has_only_other_amounts = moved and (actual == expected if allowed == "repeated" else actual <= expected)
+    if states is None or not has_only_other_amounts:
         return difference.in_doubt("guarantee")
-    of_steps = [amounts.moves(before, after) for before, after in pairwise(states)]
-    is_given = amounts.can_give(amounts.moves(difference.missing, difference.extra), of_steps, allowed)
+    of_steps = [amounts.in_fields(amounts.moves(before, after), moved) for before, after in pairwise(states)]
+    is_given = amounts.can_give(moved, of_steps, allowed)
     if is_given is None:
         return difference.in_doubt("guarantee")
     if is_given:
         return replace(difference, happened=allowed, is_allowed=True)
-    twice = histories.one_at_a_time(step for step in range(len(of_steps)) for _ in range(2))
+    return unless_added_up(difference, "guarantee", standard, states)
+
+
+def unless_added_up(
+    difference: Difference, doubt: Doubt, standard: Standard, states: Sequence[Sequence[Effect]]
+) -> Difference:
+    """Return a difference with a doubt, unless each step that comes twice is seen to move its fields twice."""
+    twice = histories.twice(len(states) - 1)
     if (end := standard.end_of(twice)) is None:
-        return difference.in_doubt("guarantee", [twice])
+        return difference.in_doubt(doubt, [twice])
+    moved = amounts.moves(difference.missing, difference.extra)
     measured = [effect for effect in end.effects if effect.output == difference.output]
-    adds_up = amounts.moves(states[-1], measured) == amounts.moves(states[0], states[-1])
-    return difference if adds_up else difference.in_doubt("guarantee")
+    by_steps = amounts.in_fields(amounts.moves(states[0], states[-1]), moved)
+    by_repeats = amounts.in_fields(amounts.moves(states[-1], measured), moved)
+    return difference if by_steps and by_repeats == by_steps else difference.in_doubt(doubt)

@@ -59,6 +59,11 @@ def one_at_a_time(steps: Iterable[int]) -> History:
     return History(in_order, awaited=len(in_order))
 
 
+def twice(length: int) -> History:
+    """Return the history of an episode in which each step comes twice."""
+    return one_at_a_time(step for step in range(length) for _ in range(2))
+
+
 def hurried(length: int) -> set[History]:
     """Return the histories of an episode whose consumers fall behind at its first step, at its second, and so on."""
     return {History(tuple(range(length)), awaited) for awaited in range(length)}

@@ -3,7 +3,6 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from operator import eq
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import amounts, endings, finality, orphans, shared
@@ -24,13 +23,15 @@ from onceproof.harness.episodes.unseen import UnseenCalls
 class Outcome:
     """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted.
 
-    `other_endings` counts the episodes that have ended in another way which the user allows.
+    `other_endings` counts the episodes that have ended in another way which the user allows. It `has_rows_in_outbox`
+    if a table that is empty at rest is not, and the program need not have finished.
     """
 
     damages: Sequence[Damage]
     shared: Sequence[SharedDifference]
     allowed: Mapping[str, int]
     other_endings: int = 0
+    has_rows_in_outbox: bool = False
 
     @property
     def differences(self) -> list[Difference | SharedDifference]:
@@ -121,6 +122,7 @@ def of_run(
         shared=[total for total in every.shared if not total.is_allowed],
         allowed=dict(Counter(difference.output for difference in every.differences if difference.is_allowed)),
         other_endings=other_endings,
+        has_rows_in_outbox=final.may_empty(difference.output for difference in every.differences),
     )
 
 
@@ -156,7 +158,8 @@ def _open_episodes(
     """Return the episodes whose share in the totals is not known."""
     if not all(copy.in_order for copy in copies):
         return OpenEpisodes(episodes=len(copies), doubt="no-order", may_exceed=True)
-    damages = [(copy, difference) for copy, difference in damages if not _only_counts_otherwise(difference)]
+    # A count of attempts that has risen moves no total.
+    damages = [(copy, difference) for copy, difference in damages if not amounts.have_only_risen(difference)]
     doubts = {doubt for _, difference in damages for doubt in difference.doubts}
     may_exceed = bool(other_endings or doubts & {"ends-otherwise", "overtaken"})
     if not is_at_rest:
@@ -164,10 +167,3 @@ def _open_episodes(
     unsettled = finality.UNSETTLED | {"other-response", "part-of-batch"}
     count = other_endings + len({copy.episode for copy, difference in damages if difference.doubts & unsettled})
     return OpenEpisodes(episodes=count, doubt="ends-otherwise" if other_endings else "may-come", may_exceed=may_exceed)
-
-
-def _only_counts_otherwise(difference: Difference) -> bool:
-    """Return whether rows differ only in numbers that have risen, as a count of attempts does. They move no total."""
-    words = ({effect.without_amounts() for effect in effects} for effects in (difference.missing, difference.extra))
-    has_risen = all(move > 0 for move in amounts.moves(difference.missing, difference.extra).values())
-    return "ends-otherwise" in difference.doubts and bool(difference.fields) and eq(*words) and has_risen

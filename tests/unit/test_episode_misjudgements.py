@@ -90,10 +90,16 @@ def test_a_second_payment_with_an_id_of_its_own_is_no_allowed_repeat(tmp_path):
     assert service.status(redelivers) != "valid"
 
 
-def test_a_count_of_one_that_a_redelivery_doubles_is_undecided_like_a_count_of_attempts(tmp_path):
-    service = Service(tmp_path, SCHEMA, per_record(lambda world, order: add(world, order["id"], 1)))
+@pytest.mark.parametrize(("books_once", "verdict"), [(False, "invalid"), (True, "unknown")])
+def test_a_count_of_one_that_a_redelivery_doubles_counts_attempts_only_beside_a_result(tmp_path, books_once, verdict):
+    def handle(world, order):
+        add(world, order["id"], 1)
+        if books_once:
+            insert(world, order)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert service.status(redelivers) == "unknown"
+    assert service.status(redelivers) == verdict
 
 
 # Correct programs

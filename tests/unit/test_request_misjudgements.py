@@ -339,7 +339,7 @@ def test_one_allowed_ending_does_not_hide_a_wrong_total(tmp_path):
 
     api = drafted(tmp_path, handle, ORDER, schema=ORDERS + STOCK)
     add_to_description(api, MAY_BE_CANCELLED)
-    assert api.findings("kill") == {("stock", "ends-otherwise")}
+    assert api.findings("kill") == {("stock", "wrong-aggregate")}
 
 
 def test_a_cancellation_may_overtake_a_consumer_but_not_lose_its_own_event(tmp_path):

@@ -19,8 +19,7 @@ from pyspark.sql import DataFrame
 
 from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import evidence, words
-from onceproof.harness.record.events import Stalled, WorkloadFailed
+from onceproof.harness.episodes import evidence, finality, words
 from onceproof.harness.record.tables import EPISODE_OUTPUTS
 from onceproof.verifiers.evidence import episodes, sql_guard
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Need, Reason, Tables, rows
@@ -34,9 +33,8 @@ _JSON_OPTIONS = {"prefersDecimal": "true"}
 
 def _judge(tables: Tables) -> Judged:
     invariants = tables.plan.scenario.episodes.invariants
-    is_at_rest = not (tables.events.first(Stalled) or tables.events.first(WorkloadFailed))
     run = episodes.of_run(tables)
-    is_at_rest &= not any(found.output in run.standard.emptied for found in run.outcome.differences)  # an outbox
+    is_at_rest = not (finality.has_halted(tables.events) or run.outcome.has_rows_in_outbox)
     findings = []
     reasons = []
     with _views(tables, run):

@@ -19,11 +19,10 @@ from pathlib import Path
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.episodes import evidence, words
+from onceproof.harness.episodes import evidence, finality, words
 from onceproof.harness.episodes.mirrors import comparison, mirror
 from onceproof.harness.episodes.mirrors.comparison import Kind, RowDifference
 from onceproof.harness.episodes.mirrors.mirror import About, Change
-from onceproof.harness.record.events import Stalled, WorkloadFailed
 from onceproof.verifiers.evidence import episodes
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Limit, Need, Reason, Tables, counted
 from onceproof.verifiers.evidence.episode_findings import nowhere
@@ -96,7 +95,7 @@ def _unequal(rows: DataFrame, changes: DataFrame) -> DataFrame:
 
 def _doubt(tables: Tables, about: About) -> str:
     """Return why rows that differ may yet have become equal; empty if the program has got past them."""
-    if tables.events.first(Stalled) or tables.events.first(WorkloadFailed):
+    if finality.has_halted(tables.events):
         return "the application has not come to rest"
     if not about.is_settled:
         return "the table or the topic still changed when the run ended"

@@ -20,7 +20,7 @@ from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.suspects import Comparison
-from onceproof.harness.record.events import OddRecordsSent, Stalled, WorkloadFailed
+from onceproof.harness.record.events import OddRecordsSent
 from onceproof.harness.record.tables import COPIES
 from onceproof.verifiers.evidence import episode_comparison
 from onceproof.verifiers.evidence.cached import cached
@@ -112,8 +112,7 @@ class StoredEpisodes:
 
     def _unprocessed(self) -> set[int]:
         tables = self._tables
-        is_at_rest = not (tables.events.first(Stalled) or tables.events.first(WorkloadFailed))
-        if not is_at_rest and (self.promises.may_compensate or tables.pipeline.takes_calls):
+        if finality.has_halted(tables.events) and (self.promises.may_compensate or tables.pipeline.takes_calls):
             return set(self.suspects)  # any of them may be waiting in a topic or in an outbox
         is_pending = tables.of_source("partition", lambda source: source.tracked) & F.expr("progress != 'processed'")
         left = tables.with_progress(tables.expected_inputs).where(is_pending | F.expr("offset IS NULL"))

@@ -13,6 +13,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.shared import COUNT, Total
+from onceproof.harness.episodes.standard import disagreement
 from onceproof.harness.model.applications.effects import FIRST_ID_MIN
 from onceproof.run.episodes.rig import Look
 
@@ -97,8 +98,9 @@ def _measure(original: Original, renaming: Renaming, before: Look, after: Look, 
         effects = last.of_episodes.get(episode, ())
         return [effect for effect in effects if effect.output != LINKS and not promises.waives(effect.output)]
 
+    outputs = [output.name for output in after]  # the order of records says nothing about a renaming
     last, *earlier = read(())
-    unequal = set(own_effects(0)) ^ set(own_effects(1))
+    unequal = disagreement(own_effects(0), own_effects(1), replace(promises, unordered=outputs))
     if varying := _varying_fields(own_effects(0), own_effects(1)):
         last, *earlier = read(varying)
     before_copies, after_samples, before_samples = (totals(effects.shared.items()) for effects in earlier)
