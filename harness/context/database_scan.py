@@ -6,9 +6,11 @@ from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from typing import Any
 
-from onceproof.harness.model.stores.databases import is_sqlite, quoted, transaction
+from onceproof.harness.context import narrow_sequences
+from onceproof.harness.model.stores.databases import is_sqlite, quoted, snapshot, transaction
 from onceproof.harness.record.written import Written
 
+# An index with an expression is no key, since its other columns alone are not unique.
 _OF_POSTGRESQL = """
 WITH named AS (
   SELECT c.oid, c.oid::regclass::text AS in_sql, concat(nullif(n.nspname, 'public') || '.', c.relname) AS name
@@ -17,6 +19,7 @@ WITH named AS (
 SELECT name, in_sql,
   ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = t.oid AND ARRAY[attnum] <@ (
           SELECT indkey::int2[] FROM pg_index WHERE indrelid = t.oid AND indisunique AND indpred IS NULL
+            AND indexprs IS NULL
           ORDER BY indisprimary DESC, indexrelid LIMIT 1) ORDER BY attnum),
   ARRAY(SELECT attname::text FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
         WHERE attrelid = t.oid AND NOT attisdropped
@@ -38,8 +41,9 @@ FROM named t ORDER BY oid
 _OF_SQLITE = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
 _PRIMARY_IN_SQLITE = "SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk"
 _UNIQUE_IN_SQLITE = """
-SELECT name FROM pragma_index_info((SELECT name FROM pragma_index_list(?) WHERE "unique" AND NOT partial LIMIT 1))
-WHERE name IS NOT NULL
+SELECT name FROM pragma_index_info((
+  SELECT name FROM pragma_index_list(?) listed WHERE "unique" AND NOT partial
+    AND NOT EXISTS (SELECT 1 FROM pragma_index_info(listed.name) part WHERE part.name IS NULL) LIMIT 1))
 """
 _FOREIGN_IN_SQLITE = """
 SELECT "from", "table", coalesce("to", (SELECT name FROM pragma_table_info("table") WHERE pk = 1))
@@ -50,11 +54,11 @@ SELECT member.key, sum(hashtext(member.value::text)) FROM {table} whole_row, jso
 WHERE json_typeof(member.value) <> 'null' GROUP BY member.key
 """
 _SPREAD_SEQUENCES = """
-SELECT setval(name, 200000 * nth) FROM (
+SELECT nth, setval(name, 200000 * nth) FROM (
   SELECT format('%%I.%%I', schemaname, sequencename) AS name,
     row_number() OVER (ORDER BY schemaname, sequencename) + %s nth
   FROM pg_sequences WHERE increment_by > 0 AND max_value > 1e8 AND coalesce(last_value, start_value) < 1e5) low
-WHERE nth < 400 AND has_sequence_privilege(name, 'UPDATE')
+WHERE nth < 400 AND name::regclass::oid <> ALL(%s::oid[]) AND has_sequence_privilege(name, 'UPDATE')
 """
 Digests = Mapping[str, Mapping[str, int]]  # by table and column
 _DECODER = json.JSONDecoder(parse_float=Decimal)
@@ -62,24 +66,26 @@ _DECODER = json.JSONDecoder(parse_float=Decimal)
 
 def tables(url: str) -> list[Written]:
     """Return each table with its rows. Raises HarnessError, also if a table stays locked for two seconds."""
-    with transaction(url) as cursor:
+    with snapshot(url) as cursor:
         return list(_of_sqlite(cursor) if is_sqlite(url) else _of_postgresql(cursor))
 
 
 def spread_sequences(url: str, earlier: int = 0) -> int:
     """Move each sequence of PostgreSQL to a range of its own, so that a number shows from which one it is.
 
-    `earlier` is how many ranges other databases have taken. Returns that count with the ranges of this one.
+    The `narrow_sequences` stay. `earlier` is how many ranges other databases have taken. Returns the last range that
+    is taken now.
     """
     if is_sqlite(url):
         return earlier
     with transaction(url) as cursor:
-        return earlier + len(cursor.execute(_SPREAD_SEQUENCES, [earlier]).fetchall())
+        moved = cursor.execute(_SPREAD_SEQUENCES, [earlier, narrow_sequences.find(cursor)]).fetchall()
+        return max((int(nth) for nth, _ in moved), default=earlier)
 
 
 def column_digests(url: str) -> Digests:
     """Return a checksum of each column that has a value, without keeping the rows. Raises as `tables` does."""
-    with transaction(url) as cursor:
+    with snapshot(url) as cursor:
         if is_sqlite(url):
             names = [name for (name,) in cursor.execute(_OF_SQLITE).fetchall()]
             cursor.connection.text_factory = bytes
@@ -103,7 +109,6 @@ def _sqlite_digests(cursor: Any, table: str) -> dict[str, int]:
 
 
 def _of_postgresql(cursor: Any) -> Iterator[Written]:
-    cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
     cursor.execute("SET LOCAL lock_timeout = 2000")
     for name, in_sql, key, numbered, foreign, widths, types, has_pages in cursor.execute(_OF_POSTGRESQL).fetchall():
         texts = cursor.execute(f"SELECT to_json(whole_row)::text FROM {in_sql} whole_row").fetchall()
@@ -122,7 +127,6 @@ def _of_postgresql(cursor: Any) -> Iterator[Written]:
 
 def _of_sqlite(cursor: Any) -> Iterator[Written]:
     cursor.connection.text_factory = lambda data: data.decode(errors="replace")
-    cursor.execute("BEGIN")
     for (name,) in cursor.execute(_OF_SQLITE).fetchall():
         key = cursor.execute(_PRIMARY_IN_SQLITE, [name]).fetchall()
         key = key or cursor.execute(_UNIQUE_IN_SQLITE, [name]).fetchall()

@@ -14,8 +14,9 @@ from typing import Any
 from py4j.protocol import Py4JJavaError
 from pyspark.sql import DataFrame, SparkSession
 
-from onceproof.harness.base.errors import HarnessError, WorkloadError
+from onceproof.harness.base.errors import HarnessError, UnreadableStore, WorkloadError
 from onceproof.harness.base.redaction import Redaction, secrets_in, without_passwords
+from onceproof.harness.model.stores import row_security
 from onceproof.harness.model.stores.databases import (
     OTHER_DATABASE,
     QUALIFIED,
@@ -32,7 +33,8 @@ _POSTGRESQL = {
     "connectTimeout": "30",
     "socketTimeout": "30",
     "fetchsize": "10000",
-    "sessionInitStatement": "SET TIME ZONE 'UTC'",  # the driver gives a session the JVM's zone
+    # The driver gives a session the JVM's zone. With a fetch size, Spark executes this in the query's transaction.
+    "sessionInitStatement": f"SET TIME ZONE 'UTC'; {row_security.READ_ALL_ROWS}",
 }
 _UNDEFINED_TABLE = "42P01"  # an SQLSTATE, which PostgreSQL also gives for a schema that it does not have
 _LINE_MAX = 300
@@ -64,7 +66,7 @@ def find(spark: SparkSession, url: str, table: str) -> Table:
     """Return the table that a name stands for.
 
     Raises WorkloadError when there is none, and HarnessError with the driver's words when the database does not answer
-    or refuses.
+    or refuses. That is an UnreadableStore if a policy would hide rows.
     """
     try:
         connection = _connect(spark, url)
@@ -77,10 +79,24 @@ def find(spark: SparkSession, url: str, table: str) -> Table:
         try:
             for sql in spellings(table):
                 if (found := _described(connection, sql)) is not None:
+                    if not is_sqlite(url):
+                        _require_all_rows(connection, url, table, sql)
                     return found
             raise WorkloadError(f"table {table} does not exist{_without_schema(connection, table)}")
         except Py4JJavaError as error:
             raise HarnessError(f"the database refuses to read the table {table}: {_reason(error, url)}") from None
+
+
+def _require_all_rows(connection: Any, url: str, table: str, sql: str) -> None:
+    """Let PostgreSQL refuse now what it would refuse in the middle of a job."""
+    connection.setAutoCommit(False)
+    try:
+        connection.createStatement().execute(f"{row_security.READ_ALL_ROWS}; SELECT 1 FROM {sql} WHERE 1 = 0")
+    except Py4JJavaError as error:
+        if error.java_exception.getSQLState() != row_security.DENIED:
+            raise
+        says = f"the table {table} cannot be read whole: {_reason(error, url)}"
+        raise UnreadableStore(f"{says}; allowed: {row_security.ALLOWED}") from None
 
 
 def _connect(spark: SparkSession, url: str) -> Any:

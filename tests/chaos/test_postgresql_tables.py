@@ -12,14 +12,17 @@ from psycopg import sql
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import HarnessError, WorkloadError
+from onceproof.harness.base.errors import HarnessError, UnreadableStore, WorkloadError
 from onceproof.harness.cluster.local import local_database
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.network.topology import DATABASE
 from onceproof.harness.context.store import Place, RunSite
+from onceproof.stores.exported import jdbc as any_database
 from onceproof.stores.table.store import STORE
 from onceproof.verifiers.collect import database
 from onceproof.verifiers.spark.frames import rows
+from tests import postgresql
+from tests.unit.test_database_scan import OF_TENANTS
 
 pytestmark = pytest.mark.long
 
@@ -155,6 +158,18 @@ def test_a_refusal_has_the_words_of_the_driver(spark: SparkSession, url: str, mo
         says = str(refused.value)
         assert words in says and "hush" not in says and "\n" not in says
         assert not isinstance(refused.value, WorkloadError)
+
+
+def test_a_policy_hides_no_row_from_a_jdbc_driver(spark, tmp_path):
+    with postgresql.started(tmp_path, "CREATE ROLE guest LOGIN") as own:
+        execute(own, OF_TENANTS)
+        assert values(spark, own, "charges") == [{"tenant": "acme"}]
+        as_guest = own.replace("user=postgres", "user=guest")
+        with pytest.raises(UnreadableStore, match=r"row-level security.*; allowed: "):
+            database.read(spark, as_guest, "charges")
+        keys = any_database.JdbcSpec(url=as_guest, driver="org.postgresql:postgresql:42.7.7")
+        with pytest.raises(UnreadableStore, match="row-level security"):
+            any_database.STORE.open(keys, Place(name="charges", location="charges", run=None)).read(spark)
 
 
 def test_the_size_of_a_table_whose_url_only_the_jdbc_driver_knows(spark, url, tmp_path):

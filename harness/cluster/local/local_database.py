@@ -20,6 +20,7 @@ from onceproof.harness.base.programs import output
 from onceproof.harness.cluster.local import empty_database
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.network.topology import DATABASE
+from onceproof.harness.model.stores import row_security
 
 _DEADLINE_S = 60
 _SUPERUSER = "onceproof"
@@ -75,7 +76,7 @@ def lay_out(folder: Path, host: str, port: int, password: str = "", statements: 
     (data / "pg_hba.conf").write_text(_ACCESS.format(method="scram-sha-256" if password else "trust"))
     server: list[str | Path] = [*as_user, programs / "postgres"]
     roles = _ROLES.format(password=password.replace("'", "''"))
-    execute_as_superuser(folder, "postgres", [roles, *statements])
+    execute_as_superuser(folder, "postgres", [roles, row_security.CREATE_ROLE, *statements])
     settings = {
         "listen_addresses": host,
         "port": port,

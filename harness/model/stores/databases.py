@@ -14,7 +14,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.errors import BadInput, HarnessError, UnreadableStore
+from onceproof.harness.model.stores import row_security
 
 SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by itself
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
@@ -132,6 +133,23 @@ def transaction(url: str) -> Iterator[Any]:
             connection.commit()
         except driver.Error as error:
             raise HarnessError(f"the database refuses: {' '.join(str(error).split())[:300]}") from None
+
+
+@contextmanager
+def snapshot(url: str) -> Iterator[Any]:
+    """Give a cursor that reads all rows of one moment. Raises as `transaction` does, or UnreadableStore."""
+    with transaction(url) as cursor:
+        if is_sqlite(url):
+            cursor.execute("BEGIN")
+            yield cursor
+            return
+        cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
+        cursor.execute(row_security.READ_ALL_ROWS)
+        try:
+            yield cursor
+        except import_module("psycopg").errors.InsufficientPrivilege as error:
+            says = f"a table cannot be read whole: {error.diag.message_primary:.200}"
+            raise UnreadableStore(f"{says}; allowed: {row_security.ALLOWED}") from None
 
 
 def status_of_transaction(cursor: Any, transaction_id: str) -> str:

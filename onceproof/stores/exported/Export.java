@@ -165,12 +165,22 @@ public final class Export {
             }
             connection.setAutoCommit(false); // or some drivers fetch all rows at once
         }
+        if (setting("URL").startsWith("jdbc:postgresql:") && hasRowSecurity(connection)) {
+            execute(connection, "SET LOCAL row_security = off"); // a policy then gives an error, and hides no row
+        }
         try (Statement statement = isMySql() ? connection.prepareStatement(query) : connection.createStatement()) {
             statement.setFetchSize(FETCHED_ROWS);
             print(isMySql() ? ((PreparedStatement) statement).executeQuery() : statement.executeQuery(query), out);
         }
         if (transaction) {
             connection.rollback();
+        }
+    }
+
+    /** Other databases speak PostgreSQL's protocol without having this setting. */
+    private static boolean hasRowSecurity(Connection connection) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            return statement.executeQuery("SELECT 1 FROM pg_settings WHERE name = 'row_security'").next();
         }
     }
 

@@ -54,6 +54,7 @@ class PostgreSql:
 
     name: ClassVar = "postgresql"
     about: ClassVar = "PostgreSQL: all tables of the URL's database, and of the other databases of its user."
+    blind_spot: ClassVar = "other databases are compared only if the user of its URL owns them"
     store: ClassVar = "table"
 
     def scan(self, address: ServerAddress) -> Iterator[Written]:

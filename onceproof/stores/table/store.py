@@ -15,9 +15,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, StoreTraits
+from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, StoreTraits, UnreadableStore
 from onceproof.harness.model.applications.endpoints import Jdbc
-from onceproof.harness.model.stores.databases import OF_THE_RUN, address, in_sql, is_sqlite, transaction
+from onceproof.harness.model.stores.databases import OF_THE_RUN, address, in_sql, is_sqlite, snapshot
 from onceproof.harness.model.stores.input_store import Owner
 from onceproof.harness.model.stores.store import DependencyTableSpec
 from onceproof.stores.table import disturbances, inputs, server
@@ -65,15 +65,21 @@ class _Table:
         return self.place.run.database if self.place.run and self.params.of_the_run else self.params.url
 
     def size(self) -> int:
-        """Return the number of rows; 0 if the table does not exist, or the run's database does not answer."""
-        run, connected = self.place.run, False
+        """Return the number of rows; 0 if the table does not exist, or the run's database does not answer.
+
+        Raises UnreadableStore if some rows may not be read.
+        """
+        run = self.place.run
         try:
             table = in_sql(self._url, self._name)
-            with transaction(self._url) as cursor:
-                connected = True
+            with snapshot(self._url) as cursor:
+                if not (is_sqlite(self._url) or cursor.execute("SELECT to_regclass(%s)", [table]).fetchone()[0]):
+                    return 0
                 return int(cursor.execute(f"SELECT count(*) FROM {table}").fetchone()[0])
+        except UnreadableStore as error:
+            raise UnreadableStore(f"outputs.{self.place.name}: {error}") from None
         except HarnessError:
-            if connected or self.params.of_the_run or self.params.dependency or run is None:
+            if is_sqlite(self._url) or self.params.of_the_run or self.params.dependency or run is None:
                 return 0
         return self.read(run.spark()).count()  # a user's URL may have parameters that only the JDBC driver knows
 
