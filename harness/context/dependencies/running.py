@@ -10,7 +10,7 @@ from typing import TypeVar, cast
 
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until_none
-from onceproof.harness.base.errors import DeadlineError, DependencyError, in_a_line
+from onceproof.harness.base.errors import DeadlineError, DependencyError, UnreadableStore, in_a_line
 from onceproof.harness.base.redaction import without_passwords
 from onceproof.harness.context.dependencies import key_families
 from onceproof.harness.context.dependencies.links import Links
@@ -111,7 +111,7 @@ class Dependencies:
             found = self.kind(name).scan(self.reader(name))
             if getattr(self.kind(name), "has_key_families", False):
                 found = [family for table in found for family in key_families.split(table, self._sample_values)]
-            return [replace(table, items=list(table.items), is_table=True) for table in found]
+            return [_with_key_checked(replace(table, items=list(table.items), is_table=True)) for table in found]
 
         return _with_name(f"dependencies.{name} cannot be read", tables)
 
@@ -177,7 +177,8 @@ class Dependencies:
         try:
             until_none(f"a login to {name}", refusal, deadline_s=deadline_s, every_s=0.1, abort=self._failures.check)
         except DeadlineError as error:
-            raise DependencyError(f"{error}; allowed: a URL whose user may read everything, or HOST:PORT") from None
+            allowed = "" if "; allowed: " in str(error) else "; allowed: a URL whose user may read everything"
+            raise DependencyError(f"{error}{allowed}, or HOST:PORT") from None
 
     def _declared(self, name: str, spec: DependencySpec) -> Dependency:
         key = f"dependencies.{name}"
@@ -205,8 +206,17 @@ class Dependencies:
         )
 
 
+def _with_key_checked(table: Written) -> Written:
+    """Raise UnreadableStore if the rows lack their key. They would all look like one row, which episodes share."""
+    if table.key and table.items and not any(column in row for row in table.items for column in table.key):
+        raise UnreadableStore(f"the rows of {table.name} lack their key, {', '.join(table.key)}")
+    return table
+
+
 def _with_name(what: str, call: Callable[[], Result]) -> Result:
     try:
         return call()
+    except UnreadableStore as error:
+        raise DependencyError(f"{what}: {without_passwords(str(error))}") from None
     except Exception as error:  # of any driver
         raise DependencyError(f"{what}: {in_a_line(error, without_passwords)}") from None

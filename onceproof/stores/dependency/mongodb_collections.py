@@ -6,18 +6,20 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, ClassVar
 
+from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
 
 _OF_THE_SERVER = ("config", "local")
+_OF_ACCOUNTS = "admin"  # a URL may name it only to log in
 
 
 class MongoDb:
     """A single server of MongoDB, which may be a replica set of one member."""
 
     name: ClassVar = "mongodb"
-    about: ClassVar = "MongoDB: all collections that the URL's user may see."
+    about: ClassVar = "MongoDB: all collections of the databases that the URL's user may see."
     blind_spot: ClassVar = "databases that the user of its URL may not see are not compared"
 
     def require(self) -> None:
@@ -29,6 +31,7 @@ class MongoDb:
         with drivers.load("pymongo", "mongodb").MongoClient(
             url, directConnection=True, datetime_conversion="DATETIME_AUTO", **timeouts
         ) as client:
+            _require_rights(client, address.database)
             for database in sorted(set(client.list_database_names()).difference(_OF_THE_SERVER)):
                 prefix = "" if database == address.database else f"{database}."
                 names = client[database].list_collection_names(filter={"type": {"$ne": "view"}})
@@ -37,12 +40,31 @@ class MongoDb:
                     yield Written(name=prefix + name, items=documents, key=("_id",))
 
 
+def _require_rights(client: Any, database: str) -> None:
+    """Raise UnreadableStore unless the user may read all of the URL's database, or of any if the URL names none.
+
+    The server does not list a database in which the user has no right, so that would look empty.
+    """
+    account = client.admin.command("connectionStatus", showPrivileges=True)["authInfo"]
+    if not account["authenticatedUsers"]:  # such a client may read everything, or gets an error
+        return
+    resources = [right["resource"] for right in account["authenticatedUserPrivileges"] if "find" in right["actions"]]
+    whole = {found.get("db", "") for found in resources if found.get("collection") == "" or found.get("anyResource")}
+    is_named = database not in ("", _OF_ACCOUNTS)
+    if "" in whole or (database in whole if is_named else whole):  # an empty name stands for all databases
+        return
+    what = f"all collections of {database}" if is_named else "any database"
+    raise UnreadableStore(f"its user may not read {what}; allowed: a user with the role read in that database")
+
+
 def _plain(value: Any) -> Any:
     """Return a value of BSON with the types that the rows of other tables have."""
     if isinstance(value, dict):
         return {name: _plain(member) for name, member in value.items()}
     if isinstance(value, list):
         return list(map(_plain, value))
+    if hasattr(value, "as_doc"):  # a DBRef
+        return _plain(value.as_doc())
     if hasattr(value, "to_decimal"):
         return value.to_decimal()
     if isinstance(value, int) and not isinstance(value, bool):

@@ -43,6 +43,7 @@ class Redis:
 
     def scan(self, address: ServerAddress) -> Iterator[Written]:
         with _client(address, 0) as client:
+            _require_all_slots(client)
             databases = list(client.info("keyspace"))
         for database in databases:
             prefix = "" if database == f"db{address.database or 0}" else f"{database}."
@@ -62,6 +63,14 @@ def _client(address: ServerAddress, database: int) -> Any:
         socket_timeout=drivers.TIMEOUT_S,
         retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
     )
+
+
+def _require_all_slots(client: Any) -> None:
+    """Raise UnreadableStore for a node of a cluster that has others, since it lists only its own keys."""
+    if client.info("cluster").get("cluster_enabled") and len(client.execute_command("CLUSTER NODES")) > 1:
+        raise UnreadableStore(
+            "it is one of several nodes of a cluster, and has only some keys; allowed: a single server"
+        )
 
 
 def _rows(client: Any) -> Iterator[dict[str, Any]]:
@@ -89,6 +98,12 @@ def _members(key_type: str, reply: Any) -> list[dict[str, Any]]:
     if key_type == "stream":
         return [{"member": _pairs(fields)} for _, fields in reply]
     return [] if reply is None else [{"value": _text(reply)}]
+
+
+def _in_digits(score: str) -> str:
+    """Return a score with the fewest digits and no exponent. A server may print 19999.01 as 1.999901e+4."""
+    number = Decimal(repr(float(score)))
+    return f"{number.normalize():f}" if number.is_finite() else score
 
 
 def _pairs(reply: list[bytes]) -> dict[str, str]:
