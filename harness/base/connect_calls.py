@@ -37,7 +37,7 @@ _CONTINUE = 1
 _NOTIFICATION = struct.Struct("QI4xi12xQQQ24x")  # its id, the thread, the number of the call, and three arguments
 _RESPONSE = struct.Struct("QqiI")
 _HOST_AT = {int(socket.AF_INET): slice(4, 8), int(socket.AF_INET6): slice(8, 24)}
-_ADDRESS_BYTES_MAX = 28
+_ADDRESS_BYTES_MAX = 110
 _PTRACE_SCOPE = Path("/proc/sys/kernel/yama/ptrace_scope")
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -61,16 +61,31 @@ class Call:
 
     def target(self) -> tuple[str, int] | None:
         """Return its host and port; None unless it is for TCP. Raises OSError if the caller cannot be read."""
-        protocol = os.getxattr(f"/proc/{self.thread}/fd/{self.descriptor}", "system.sockprotoname")
-        if b"TCP" not in protocol:
+        if b"TCP" not in self._protocol():
             return None
-        with Path(f"/proc/{self.thread}/mem").open("rb", buffering=0) as memory:
-            address = os.pread(memory.fileno(), min(self.length, _ADDRESS_BYTES_MAX), self.pointer)
+        address = self._address()
         host_at = _HOST_AT.get(int.from_bytes(address[:2], sys.byteorder))
         if host_at is None or len(address) < host_at.stop:
             return None
         host = ipaddress.ip_address(address[host_at])
         return str(getattr(host, "ipv4_mapped", None) or host), int.from_bytes(address[2:4])
+
+    def path(self) -> str | None:
+        """Return the absolute path of its Unix socket, or `@NAME`; None for any other. Raises as `target` does."""
+        if b"UNIX" not in self._protocol():
+            return None
+        name = self._address()[2:]
+        if name.startswith(b"\0"):
+            return "@" + name.strip(b"\0").decode(errors="replace")
+        folder = Path(f"/proc/{self.thread}/cwd").readlink()
+        return str(folder / os.fsdecode(name.partition(b"\0")[0]))
+
+    def _protocol(self) -> bytes:
+        return os.getxattr(f"/proc/{self.thread}/fd/{self.descriptor}", "system.sockprotoname")
+
+    def _address(self) -> bytes:
+        with Path(f"/proc/{self.thread}/mem").open("rb", buffering=0) as memory:
+            return os.pread(memory.fileno(), min(self.length, _ADDRESS_BYTES_MAX), self.pointer)
 
     def is_waiting(self) -> bool:
         """Return whether the caller is still alive and waits."""

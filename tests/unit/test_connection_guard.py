@@ -1,14 +1,19 @@
-"""An instance reaches only the servers that are known. All servers here are sockets of the test, on loopback."""
+"""An instance reaches only the servers that are known. All servers here are sockets of the test."""
 
 import select
 import shutil
 import socket
+import subprocess
 import sys
+import tempfile
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from onceproof.harness.base import connect_calls, listening
+from onceproof.harness.base.deadlines import until
+from tests import servers
 from tests.unit.test_supervisor import Instance
 
 OBSTACLE = connect_calls.obstacle(redirects=True)
@@ -122,3 +127,62 @@ def test_a_program_whose_port_is_taken_gets_another_and_reaches_itself_there(tmp
     source += "open('received', 'wb').write(own.accept()[0].recv(9))"
     guarded(tmp_path, port_of(taken), source=source)
     assert (received(taken), (tmp_path / "received").read_bytes()) == (None, b"hello")
+
+
+BY_PATH = "import socket\nit = socket.socket(socket.AF_UNIX)\nit.connect({!r})\nit.sendall(b'hello')"
+
+
+@pytest.fixture
+def folder():
+    """A folder whose path is short enough for a socket."""
+    with tempfile.TemporaryDirectory() as name:
+        yield Path(name).resolve()
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["mysql.sock", "mysqld.sock", ".s.PGSQL.5432", "redis-server.sock", "mongodb-27017.sock", "run/valkey/6379"],
+)
+def test_the_socket_of_a_database_gets_no_connection(folder, name):
+    path = folder / name
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with socket.create_server(str(path), family=socket.AF_UNIX) as server:
+        assert guarded(folder, 0, source=BY_PATH.format(str(path))) == {(str(path), "refused")}
+        assert received(server) is None
+
+
+def test_such_a_socket_is_known_by_a_relative_link_too(folder):
+    (folder / "db").symlink_to("mysqld.sock")
+    with socket.create_server(str(folder / "mysqld.sock"), family=socket.AF_UNIX) as server:
+        assert guarded(folder, 0, source=BY_PATH.format("db")) == {(str(folder / "db"), "refused")}
+        assert received(server) is None
+
+
+@pytest.mark.long
+def test_such_a_socket_is_known_by_its_server_too(folder):
+    program = servers.dependency("redis", 0)["command"][0]
+    command = [program, "--port", "0", "--save", "", "--unixsocket", "plain"]
+    with subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL) as server:
+        try:
+            until("its socket", (folder / "plain").exists, deadline_s=20)
+            assert guarded(folder, 0, source=BY_PATH.format("plain")) == {(str(folder / "plain"), "refused")}
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize(("name", "refuses", "outcomes"), [("log.sock", True, []), ("mysql.sock", False, ["allowed"])])
+def test_a_socket_that_may_be_used(folder, name, refuses, outcomes):
+    with socket.create_server(str(folder / name), family=socket.AF_UNIX) as server:
+        reported = guarded(folder, 0, source=BY_PATH.format(name), refuses=refuses)
+        assert ([outcome for _, outcome in reported], received(server)) == (outcomes, b"hello")
+
+
+def test_a_program_may_use_the_socket_of_its_own_database(folder):
+    source = f"import socket\nown = socket.create_server('redis.sock', family=socket.AF_UNIX)\n{BY_PATH}\n"
+    assert guarded(folder, 0, source=source.format("redis.sock") + "open('connected', 'w')") == set()
+    assert (folder / "connected").exists()
+
+
+def test_an_absent_socket_fails_as_usual(folder):
+    assert guarded(folder, 0, source=BY_PATH.format("mysql.sock")) == {(str(folder / "mysql.sock"), "no-listener")}
+    assert "FileNotFoundError" in (folder / "worker-0.1.log").read_text()

@@ -1,9 +1,10 @@
-"""Decide each TCP connection of an instance before it is made, in its supervisor.
+"""Decide each connection of an instance before it is made, in its supervisor.
 
     to a dependency                                    led through Toxiproxy
     to a server of the run, or to another instance     allowed
     to anything else                                   reported, and refused unless `refuses` is false
 
+The Unix socket of a database counts as "anything else", unless an instance has it. Other Unix sockets are allowed.
 The configuration has `servers`, each as host and port, and `dependencies`, each as host, port and proxy port.
 """
 
@@ -18,7 +19,7 @@ from typing import Any, Literal
 
 import psutil
 
-from onceproof.harness.base import connect_calls, listening
+from onceproof.harness.base import connect_calls, database_sockets, listening
 from onceproof.harness.context.process import OF_A_SERVER
 from onceproof.workloads.processes.port_sharing import PortSharing
 
@@ -36,6 +37,7 @@ class ConnectionGuard:
         self._report = report
         self._resolved: dict[str, set[str]] = {}
         self._owners: dict[tuple[str, int], Owner] = {}
+        self._harmless_paths: set[str] = set()
         self._ports = PortSharing(partial(report, "port-moved"))
         self._reported: set[tuple[str, str]] = set()
 
@@ -57,7 +59,7 @@ class ConnectionGuard:
 
     def _decide(self, call: connect_calls.Call) -> None:
         if (target := call.target()) is None:
-            call.allow()
+            self._decide_unix(call)
             return
         for host, port, proxy_port in self._config["dependencies"]:
             aliases = _SAME_AS_LOCALHOST if target[0] in _SAME_AS_LOCALHOST else {target[0]}
@@ -71,6 +73,23 @@ class ConnectionGuard:
             call.redirect(self._ports.moved[target[1]], target[0])
         else:
             self._on_other(call, *target)
+
+    def _decide_unix(self, call: connect_calls.Call) -> None:
+        path = call.path()
+        if path is None or path in self._harmless_paths:
+            call.allow()
+            return
+        is_usual = database_sockets.has_usual_name(path)
+        holders = database_sockets.listeners(path)
+        if not holders:
+            if is_usual:
+                self._report_once(path, "no-listener")
+            call.allow()  # the kernel's error tells a client to try its next address
+        elif (is_usual or any(map(database_sockets.is_server, holders))) and not all(map(_is_of_an_instance, holders)):
+            self._on_unknown(call, path, may_listen=True)
+        else:
+            self._harmless_paths.add(path)
+            call.allow()
 
     def _is_at(self, target: tuple[str, int], host: str, port: int) -> bool:
         if target[1] != port:

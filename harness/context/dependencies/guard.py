@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from onceproof.harness.base import database_sockets
 from onceproof.harness.base.connect_calls import UNREADABLE
 from onceproof.harness.base.errors import DependencyError
 from onceproof.harness.context.dependencies import addresses
@@ -28,6 +29,11 @@ def _says(server: str, app: AppSpec, to_declare: str, to_allow_all: str) -> str:
         return (
             f"the program tried to connect to {server}, as happens when it changes its user; allowed: the capability "
             f"SYS_PTRACE for onceproof, or {to_allow_all}"
+        )
+    if database_sockets.is_socket(server):
+        return (
+            f"the program tried to connect to the Unix socket {server}, which is no server of this run, and was "
+            f"refused; allowed: {addresses.INSTEAD_OF_A_SOCKET}, or {to_allow_all}"
         )
     return (
         f"the program tried to connect to {server}, which is no server of this run, and was refused; "

@@ -34,7 +34,8 @@ class WritesSeen(Event):
 class Connecting(ProcessEvent):
     """A process has tried for the first time to connect to an `address` that nobody has declared.
 
-    The `outcome` is `no-listener` for a port of this machine on which nothing listens.
+    The `outcome` is `no-listener` for a port of this machine on which nothing listens. The Unix socket of a database
+    has its path as its address.
     """
 
     kind: ClassVar = "connecting"

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.base import listening
+from onceproof.harness.base import database_sockets, listening
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, DeadlineError, WorkloadError
 from onceproof.harness.cluster.network import topology
@@ -351,7 +351,8 @@ class _Trial:
         calls = self.watch.footprint.others_called()
         if self._run.plan.scenario.watches_connections:
             reached = self._run.history.events().of(Connecting, outcome="allowed")
-            calls = {listening.split(event.address) for event in reached if ":" in event.address}
+            with_ports = (event.address for event in reached if not database_sockets.is_socket(event.address))
+            calls = {listening.split(address) for address in with_ports if ":" in address}
         start = http_apis.without_uncalled(self._start, self.called)
         if start.compose:  # its other services were only proposed
             used = {event.dependency for event in self._run.dependencies.usage()}

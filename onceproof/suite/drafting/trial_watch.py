@@ -12,7 +12,7 @@ from typing import Any
 
 from confluent_kafka import KafkaException
 
-from onceproof.harness.base import listening
+from onceproof.harness.base import database_sockets, listening
 from onceproof.harness.base.deadlines import until_none, with_log
 from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
 from onceproof.harness.cluster.admin_api.admin import AdminError
@@ -121,7 +121,13 @@ class TrialWatch:
         app = self._run.plan.scenario.app
         tried = self._run.history.events().of(Connecting, outcome="no-listener")
         known = {*self._offers.ports, *self.footprint.listens}  # a script may wait for the port of its own program
-        absent = [event.address for event in tried if listening.split(event.address)[1] not in known]
+        sockets = [event.address for event in tried if database_sockets.is_socket(event.address)]
+        ports = (event.address for event in tried if event.address not in sockets)
+        absent = [address for address in ports if listening.split(address)[1] not in known]
+        if sockets and not absent:
+            return (
+                f"; it tried the Unix socket {sockets[-1]}, where nothing listens; use {addresses.INSTEAD_OF_A_SOCKET}"
+            )
         if app is None or not absent:
             return ""
         return (
