@@ -1,0 +1,104 @@
+"""Recognise the ids of episodes in the other forms in which stores keep them, and spell them as the samples do.
+
+    00112233-4455-6677-8899-aabbccddeeff    as it was sent
+    77665544 33221100 ffeeddcc bbaa9988     MongoDB's legacy order of Java
+    33221100 55447766 8899aabb ccddeeff     the order of .NET, also in MongoDB and SQL Server
+    66774455 00112233 8899aabb ccddeeff     MySQL's UUID_TO_BIN(id, 1)
+
+Each order may come as hexadecimal digits, in Base64 or as bytes, also inside a key. A number may come as eight bytes.
+The bytes do not say which order they have. So a text is changed only if it then has an id that was really sent.
+"""
+
+import base64
+import re
+from collections.abc import Collection, Container, Iterator
+from contextlib import suppress
+
+# For each byte of a UUID, where it is stored.
+_ORDERS = (
+    tuple(range(16)),
+    (*range(7, -1, -1), *range(15, 7, -1)),
+    (3, 2, 1, 0, 5, 4, 7, 6, *range(8, 16)),
+    (4, 5, 6, 7, 2, 3, 0, 1, *range(8, 16)),
+)
+_IN_HEX = re.compile(r"(?i)(?<![0-9a-f])[0-9a-f]{8}(-?)(?:[0-9a-f]{4}\1){3}[0-9a-f]{12}(?![0-9a-f])")
+_IN_BASE64 = re.compile(r"(?<![^:=\s\"'])[\w+/-]{21}[AQgw](?:==)?(?![\w+/=-])", re.ASCII)
+_UUID_BYTES = 16
+_LONG_BYTES = 8
+_HEAD_DIGITS = 23  # a copy has its token in the other nine
+
+
+class IdSpellings:
+    """Knows the UUIDs and numbers in the values of the samples. `tokens` are always those that were sent so far."""
+
+    def __init__(self, sample_values: Collection[str]) -> None:
+        self._numbers = {value for value in sample_values if value.isdecimal()}
+        self._uuids = {_bytes_of(found[0]) for value in sample_values for found in _IN_HEX.finditer(value)}
+        self._heads = {uuid.hex()[:_HEAD_DIGITS] for uuid in self._uuids}
+        # No order mixes the halves, and the first one has no token.
+        self._first_halves = {
+            bytes(uuid[order.index(at)] for at in range(8)) for uuid in self._uuids for order in _ORDERS
+        }
+
+    def usual(self, text: str, tokens: Container[int]) -> str:
+        """Return a text with its known ids in digits. Bytes in it are decoded as UTF-8, or else as Latin-1."""
+        if not (text.isascii() and text.isprintable()):
+            for data in _encodings(text):
+                if spelled := self._number(data, tokens) or self._with_uuid_of_bytes(data, tokens):
+                    return spelled
+        if not self._uuids or len(text) < _UUID_BYTES:  # speed
+            return text
+        text = _IN_HEX.sub(lambda found: self._in_usual_order(found[0], tokens), text)
+        return _IN_BASE64.sub(lambda found: self._decoded(found[0], tokens), text)
+
+    def _number(self, data: bytes, tokens: Container[int]) -> str:
+        """Return the known number that eight bytes are in either order; nothing for any other bytes."""
+        if len(data) != _LONG_BYTES:
+            return ""
+        numbers = (int.from_bytes(data, "big"), int.from_bytes(data, "little"))
+        return next((str(number) for number in numbers if number in tokens or str(number) in self._numbers), "")
+
+    def _in_usual_order(self, digits: str, tokens: Container[int]) -> str:
+        stored = _bytes_of(digits)
+        uuid = self._known(stored, tokens)
+        return digits if uuid in (None, stored) else uuid.hex()
+
+    def _decoded(self, text: str, tokens: Container[int]) -> str:
+        uuid = self._known(base64.urlsafe_b64decode(f"{text[:22]}=="), tokens)
+        return uuid.hex() if uuid else text
+
+    def _with_uuid_of_bytes(self, data: bytes, tokens: Container[int]) -> str:
+        """Return bytes as a text in which each known UUID has its digits; nothing if they have none."""
+        starts = (
+            found.start() for half in self._first_halves for found in re.finditer(b"(?=%s)" % re.escape(half), data)
+        )
+        pieces = []
+        end = 0
+        for start in sorted(starts):
+            if start >= end and (uuid := self._known(data[start : start + _UUID_BYTES], tokens)):
+                pieces += [data[end:start].decode("latin-1"), uuid.hex()]
+                end = start + _UUID_BYTES
+        return " ".join(filter(None, [*pieces, data[end:].decode("latin-1")])) if pieces else ""
+
+    def _known(self, stored: bytes, tokens: Container[int]) -> bytes | None:
+        """Return the UUID of a sample or of a copy that these bytes are in some order."""
+        if len(stored) != _UUID_BYTES or stored[:8] not in self._first_halves:
+            return None
+        for order in _ORDERS:
+            uuid = bytes(stored[at] for at in order)
+            head = uuid.hex()[:_HEAD_DIGITS]
+            tail = uuid.hex()[_HEAD_DIGITS:]
+            if uuid in self._uuids or (head in self._heads and tail.isdecimal() and int(tail) in tokens):
+                return uuid
+        return None
+
+
+def _bytes_of(digits: str) -> bytes:
+    return bytes.fromhex(digits.replace("-", ""))
+
+
+def _encodings(text: str) -> Iterator[bytes]:
+    """Yield the bytes from which a text may have been decoded."""
+    for encoding in ("latin-1", "utf-8"):
+        with suppress(UnicodeEncodeError):
+            yield text.encode(encoding)
