@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from onceproof.harness.base.redaction import HIDDEN
+from onceproof.harness.codecs.id_spellings import IdSpellings
 from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.effect import CLOSES, GENERATED_ID, OPENS, TIME, is_amount, unmarked
 from onceproof.harness.episodes.fields import list_fields
@@ -67,6 +68,7 @@ class Masking:
         self._given = {_plain(found[0]) for found in (*given, *earlier)}
         self._given_times = {_seconds(found[0]) for found in given}
         self._renamed = {_plain(value) for value in renaming.values}
+        self._spellings = IdSpellings(of_samples)
         self._secrets = requests.secrets(renaming.steps)
 
     def has_secret(self, text: str) -> bool:
@@ -77,6 +79,7 @@ class Masking:
         """Return a text as an effect has it, and note in `traces` what was replaced."""
         for secret in self._secrets:
             text = text.replace(secret, HIDDEN)
+        text = self._spellings.usual(text, self.tokens)
         if len(text) < TOKEN_DIGITS:
             return text
         if is_amount(text):  # nine of its digits may equal a token by chance

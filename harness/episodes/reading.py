@@ -141,10 +141,11 @@ class EffectReader:
         return found
 
     def _keyed(self, outputs: Sequence[Written], items: Items) -> Iterator[tuple[str, Item]]:
-        """Yield the items that a later one with the same key would replace."""
+        """Yield the items that a later one with the same key would replace. A unique index takes any NULLs."""
         for output in outputs:
             if (output.key and not output.answers) or output.name in self._latest:
-                yield from ((output.name, item) for item in items[output.name])
+                keyed = (item for item in items[output.name] if "null" not in map(item.cells.get, output.key))
+                yield from ((output.name, item) for item in keyed)
 
     def _owned(self, outputs: Sequence[Written], episodes: int) -> Items:
         """Return the items with their generated numbers hidden, and with the episodes that their ids lead to."""
