@@ -11,7 +11,7 @@ import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from typing import Any
 from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.codecs.encoders import json_text
+from onceproof.harness.episodes import untouched
 from onceproof.harness.episodes.cells import text_of_bytes
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import LINKS, SHARED, Effect
@@ -55,8 +56,16 @@ class Summary:
 _SUMMARY = TypeAdapter(Summary)
 
 
-def write(folder: Path, summary: Summary, copies: Iterable[Copy], effects: Effects) -> None:
-    """Write the three files into a new folder."""
+def write(
+    folder: Path,
+    summary: Summary,
+    copies: Iterable[Copy],
+    effects: Effects,
+    waives: Callable[[str], bool] = lambda _: False,
+) -> None:
+    """Write the three files into a new folder, without the `untouched` rows."""
+    standard, effects = untouched.left_out(summary.standard, effects, waives)
+    summary = replace(summary, standard=standard)
     folder.mkdir(parents=True)
     (folder / _STANDARD_FILE).write_text(json.dumps(asdict(summary)) + "\n")
     tables.write_rows(map(vars, copies), COPIES, folder / COPIES_FILE)
@@ -67,9 +76,13 @@ def write_outputs(folder: Path, outputs: Iterable[Written], redact: Callable[[st
     """Add a file for each output, which has the name of its view in a query."""
     (folder / OUTPUTS).mkdir()
     for output in outputs:
-        view = re.sub(r"[^A-Za-z0-9]", "_", output.name).lstrip("_")[:200]
-        with (folder / OUTPUTS / f"{view}.jsonl").open("a") as file:
+        with (folder / OUTPUTS / f"{view_of(output.name)}.jsonl").open("a") as file:
             file.writelines(f"{redact(json_text(_without_bytes(item)))}\n" for item in output.items)
+
+
+def view_of(output: str) -> str:
+    """Return the name of an output in a query."""
+    return re.sub(r"[^A-Za-z0-9]", "_", output).lstrip("_")[:200]
 
 
 def _without_bytes(value: Any) -> Any:

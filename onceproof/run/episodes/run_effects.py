@@ -140,10 +140,13 @@ class RunEffects:
             unread=sorted(effects.unread),
         )
         folder = self._folder / evidence.OF_RUN
-        evidence.write(folder, summary, sent, effects)
+        evidence.write(folder, summary, sent, effects, self._reader.promises.waives)
         redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
-        if self._context.plan.scenario.episodes.invariants:
-            evidence.write_outputs(folder, final.look, redaction.text)
+        if queries := " ".join(self._context.plan.scenario.episodes.invariants.values()).lower():
+            reached = {*self.standard.outputs, *self.standard.shared_outputs}
+            reached.update(name for name in effects.tables if evidence.view_of(name).lower() in queries)
+            queried = (output for output in final.look if not output.is_table or output.name in reached)
+            evidence.write_outputs(folder, queried, redaction.text)
         self.mirrors.store(final.look, folder, redaction.text)
         return self._outcome(sent, effects, unprocessed)
 
