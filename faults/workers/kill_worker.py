@@ -79,7 +79,8 @@ class KillWorkerSpec(FaultSpec):
       started again, and has committed. No further kill begins after 25 s.
     - `for_good`: whether the worker stays down for the rest of the run.
     - `skip_session`: whether the killed instance of an application is removed from its group at once. The end of its
-      session would do the same, by default 45 s later.
+      session would do the same, by default 45 s later. Keys of Redis that would expire meanwhile, as leases do, are
+      awaited first.
     """
 
     target: Annotated[str, Key(pattern=r"^worker-([0-3]|random)$")]

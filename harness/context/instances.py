@@ -464,6 +464,10 @@ class Instances(WorkerSet):
         for stop in waiting:
             self._wire().go(stop)
 
+    def is_stopped(self, worker: int) -> bool:
+        """Return whether an instance is paused, or its process has ended."""
+        return worker in self._paused or not self.incarnations.process(worker).running
+
     def freeze(self, worker: int) -> None:
         """Stop an instance for a moment, in a way that another fault's `pause` outlasts."""
         self._signal(worker, signal.SIGSTOP)

@@ -5,7 +5,8 @@ each input partition with a lag has moved. Its group says so, whether the offset
 Where rows become visible by a commit of their own, new ones must have.
 
 Meanwhile the members of a process that has ended are removed from their group at once. That is what the end of their
-sessions would do, 45 seconds later by default. The history has the event `members-removed` for it.
+sessions would do, 45 seconds later by default. The history has the event `members-removed` for it. First, the
+`leases` run out that would have ended with those sessions.
 """
 
 import threading
@@ -20,8 +21,9 @@ from onceproof.harness.cluster.admin_api import leave_group
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.admin_api.described import Partition
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context import settled, visible_rows
+from onceproof.harness.context import leases, settled, visible_rows
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.process import EXIT_FATAL, EXIT_WORKLOAD
 from onceproof.harness.model.plans.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
@@ -89,25 +91,40 @@ def await_rows(
 
 def remove_members(context: FaultContext, workers: Iterable[int]) -> bool:
     """Remove the members of these workers from their groups, and return whether there were any."""
-    removed = []
-    for worker in workers:
-        group, tracker = context.names.pipeline.stage_of(worker).group, context.workers.tracker
-        if context.names.pipeline.stage_of(worker).share:  # such a member can only leave by itself
-            continue
-        with suppress(AdminError):
-            members = (
-                list(tracker.members.get(worker, set()).copy())
-                if tracker
-                else [m.member_id for m in context.cluster.admin.members(group) if context.workers.is_member(worker, m)]
-            )
-            removed += _remove(context, worker, group, [each for each in members if each])
-    return bool(removed)
+    members = {worker: _members_of(context, worker) for worker in workers}
+    instances = context.workers
+    # One that runs gives its leases back by itself.
+    stopped = (worker for worker in members if isinstance(instances, Instances) and instances.is_stopped(worker))
+    if any(members[worker] for worker in stopped) and not _await_leases(context):
+        return False
+    return _leave_own_groups(context, members)
 
 
 def remove_ended(context: FaultContext, workers: Collection[int]) -> None:
     """Remove workers whose processes have ended from all of their groups."""
-    remove_members(context, workers)
-    _leave_other_groups(context, workers)
+    members = {worker: _members_of(context, worker) for worker in workers}  # a successor may join during the wait
+    if any(members.values()) and _await_leases(context):
+        _leave_own_groups(context, members)
+        _leave_other_groups(context, members)
+
+
+def _members_of(context: FaultContext, worker: int) -> list[str]:
+    stage = context.names.pipeline.stage_of(worker)
+    if tracker := context.workers.tracker:
+        return [member_id for member_id in tracker.members.get(worker, set()).copy() if member_id]
+    with suppress(AdminError):
+        members = () if stage.share else context.cluster.admin.members(stage.group)
+        return [
+            member.member_id for member in members if member.member_id and context.workers.is_member(worker, member)
+        ]
+    return []
+
+
+def _await_leases(context: FaultContext) -> bool:
+    instances = context.workers
+    if not isinstance(instances, Instances):
+        return True
+    return leases.await_expiry(instances.dependencies.lifetimes, instances.session_timeout_s, context.aborted.wait)
 
 
 def _remove(context: FaultContext, worker: int, group: str, members: Sequence[str]) -> list[str]:
@@ -117,16 +134,24 @@ def _remove(context: FaultContext, worker: int, group: str, members: Sequence[st
     return removed
 
 
-def _leave_other_groups(context: FaultContext, workers: Iterable[int]) -> None:
+def _leave_own_groups(context: FaultContext, members: Mapping[int, Sequence[str]]) -> bool:
+    removed = []
+    for worker, of_worker in members.items():
+        stage = context.names.pipeline.stage_of(worker)
+        if not stage.share:  # such a member can only leave by itself
+            removed += _remove(context, worker, stage.group, of_worker)
+    return bool(removed)
+
+
+def _leave_other_groups(context: FaultContext, members: Mapping[int, Sequence[str]]) -> None:
     """Remove these workers from the consumer groups that they have beside that of their stage, as a coordinator has."""
     tracker = context.workers.tracker
     if tracker is None:
         return
-    for worker in workers:
-        members = [each for each in tracker.members.get(worker, set()).copy() if each]
+    for worker, of_worker in members.items():
         for group in tracker.profile.groups.get(worker, frozenset()) - {context.names.pipeline.stage_of(worker).group}:
             if tracker.memberships.protocols.get(group) == memberships.CONSUMER:
-                _remove(context, worker, group, members)
+                _remove(context, worker, group, of_worker)
 
 
 class RecoveryWatch:

@@ -117,6 +117,14 @@ def test_a_mark_before_its_effect(project):
     assert project.passes("dependency-answer-lost", "dependency-slow")
 
 
+def test_a_lease_that_ends_before_the_session_is_no_loss(project):
+    options = (project.url("redis"), "--env=DB_FILE={database_file}", "--waive=db.lease")
+    project.init("leaseholder.py", *project.server("redis"), *options)
+    assert set(project.findings("kill-worker@any-time")) == {"lost"}
+    project.fix()
+    assert project.passes("kill-worker@any-time")
+
+
 def test_a_sink_that_skips_a_failed_write(project):
     project.init("hash_sink.py", *project.server("valkey"), project.url("redis"), "--no=db.paid.disposable")
     assert project.findings("dependency-outage") == {"lost": "commit-after-failed-write"}

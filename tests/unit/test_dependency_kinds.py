@@ -2,6 +2,7 @@
 
 import socket
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from decimal import Decimal
 from types import SimpleNamespace
 
@@ -12,7 +13,7 @@ import redis
 
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import DependencyError
+from onceproof.harness.base.errors import DependencyError, UnreadableStore
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.store import Place
@@ -30,8 +31,10 @@ def start(tmp_path):
     """Start the dependency `db`."""
     with ExitStack() as held:
 
-        def started(scheme):
+        def started(scheme, *options):
             table = PROVIDED if scheme == "postgresql" else servers.dependency(scheme, listening.reserve_port(held))
+            if options:
+                table["command"] += options
             found = Dependencies(described({"db": table}), tmp_path, processes.SUPERVISOR, Failures())
             held.enter_context(closing(found)).start()
             found.connect()
@@ -61,6 +64,79 @@ def test_each_type_and_database_of_redis(start, scheme):
         "log": [{"key": "log", "member": {"id": "7"}}],
         "db3.total": [{"key": "total", "value": "1"}],
     }
+
+
+def test_scores_have_no_exponent_and_leases_have_a_lifetime(start):
+    dependencies = start("redis")
+    with redis.Redis(port=dependencies.reader("db").port) as client:
+        client.zadd("top", {"a": 19999.01, "b": 1799000000.123456, "c": 1e20, "d": float("inf"), "e": 0})
+        client.set("lease", 1, ex=30)
+    scores = ["19999.01", "1799000000.123456", "1" + "0" * 20, "inf", "0"]
+    assert [row["value"] for row in rows(dependencies)["top"]] == scores
+    assert list(dependencies.lifetimes().values()) == [pytest.approx(25, abs=5)]
+
+
+def test_a_user_of_redis_who_may_read_only_some_keys(start):
+    dependencies = start("redis")
+    with redis.Redis(port=dependencies.reader("db").port) as client:
+        client.set("paid:1", 5)
+        client.execute_command("ACL", "SETUSER", "guest", "on", ">pass", "~seen:*", "+@all")
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        list(dependencies.kind("db").scan(replace(dependencies.reader("db"), user="guest", password="pass")))
+
+
+def test_a_node_of_a_redis_cluster_is_read_only_while_it_is_alone(start):
+    with ExitStack() as held:
+        bus, other_port, other_bus = (str(listening.reserve_port(held)) for _ in range(3))
+        dependencies = start("redis", "--cluster-enabled", "yes", "--cluster-port", bus)
+        assert rows(dependencies) == {}
+        with redis.Redis(port=dependencies.reader("db").port) as client:
+            client.execute_command("CLUSTER", "MEET", "127.0.0.1", other_port, other_bus)
+        with pytest.raises(DependencyError, match="one of several nodes"):
+            dependencies.scan("db")
+
+
+def test_mariadb_hides_no_column_and_no_row(start):
+    dependencies = start("mariadb")
+    script = """
+    CREATE TABLE charges (row_id int INVISIBLE AUTO_INCREMENT PRIMARY KEY, ref text);
+    CREATE TABLE prices (id int PRIMARY KEY) WITH SYSTEM VERSIONING;
+    INSERT INTO charges VALUES ('a'), ('b');
+    SET GLOBAL sql_select_limit = 1;
+    """
+    dependencies.execute("db", script)
+    charges, prices = dependencies.scan("db")
+    assert charges.items == [{"ref": "a", "row_id": 1}, {"ref": "b", "row_id": 2}]
+    assert (charges.key, prices.key) == (("row_id",), ("id",))
+
+
+def test_a_user_of_mariadb_must_see_the_whole_database(start):
+    dependencies = start("mariadb")
+    guest = "guest@localhost"
+    tables = "CREATE TABLE charges (ref text); CREATE TABLE prices (cents int); DROP DATABASE IF EXISTS test"
+    dependencies.execute("db", f"{tables}; CREATE USER {guest}")
+    address = replace(dependencies.reader("db"), user="guest")
+    scan = dependencies.kind("db").scan
+    for database, says in (("shop", "all tables of shop"), ("", "any database")):
+        with pytest.raises(UnreadableStore, match=says):
+            scan(replace(address, database=database))
+    dependencies.execute("db", f"GRANT SELECT ON prices TO {guest}")
+    with pytest.raises(UnreadableStore, match="all tables of shop"):
+        scan(address)
+    dependencies.execute("db", f"GRANT SELECT ON shop.* TO {guest}")
+    assert [table.name for table in scan(address)] == ["charges", "prices"]
+
+
+def test_a_user_of_mongodb_must_see_the_whole_database(start):
+    dependencies = start("mongodb")
+    with pymongo.MongoClient(dependencies.reader("db").url) as client:
+        client.shop.orders.insert_one({"_id": 1})
+        client.shop.command("createUser", "guest", pwd="pass", roles=[])
+        address = replace(dependencies.reader("db"), user="guest", password="pass")
+        with pytest.raises(UnreadableStore, match="all collections of shop"):
+            list(dependencies.kind("db").scan(address))
+        client.shop.command("grantRolesToUser", "guest", roles=["read"])
+    assert [table.name for table in dependencies.kind("db").scan(address)] == ["orders"]
 
 
 def test_the_tables_of_mariadb_with_their_keys(start):

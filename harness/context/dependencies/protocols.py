@@ -3,7 +3,7 @@
 A `Dependency` is the lifecycle of one server of a run. A `DependencyKind` knows a product, whoever has started it.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol, runtime_checkable
 
@@ -53,7 +53,8 @@ class DependencyKind(Protocol):
 
     It may also have `blind_spot`, a sentence on what `scan` leaves out, and `may_be_cache = True`, with which `init`
     asks of each table whether it holds results. Its optional methods are `require()`, which raises `Unavailable` if a
-    driver is missing, and `execute(address, script)`, which takes the SQL of `[[setup]]`.
+    driver is missing, `execute(address, script)`, which takes the SQL of `[[setup]]`, and `lifetimes(address)`, which
+    returns the seconds that each expiring key has left.
     """
 
     name: str
@@ -73,6 +74,15 @@ class Executing(Protocol):
 
     def execute(self, address: ServerAddress, script: str) -> None:
         """Execute and commit statements."""
+        ...
+
+
+@runtime_checkable
+class Expiring(Protocol):
+    """A kind whose keys can expire, so that a program may use them as leases."""
+
+    def lifetimes(self, address: ServerAddress) -> Mapping[Hashable, float]:
+        """Return the seconds that are left to each key that will expire."""
         ...
 
 

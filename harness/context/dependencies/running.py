@@ -1,6 +1,6 @@
 """All servers of one run beside Kafka, by name: one lifecycle, one way to fail, and one way to be read."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
@@ -18,6 +18,7 @@ from onceproof.harness.context.dependencies.protocols import (
     Dependency,
     DependencyKind,
     Executing,
+    Expiring,
     Providing,
     Replicating,
 )
@@ -114,6 +115,17 @@ class Dependencies:
             return [_with_key_checked(replace(table, items=list(table.items), is_table=True)) for table in found]
 
         return _with_name(f"dependencies.{name} cannot be read", tables)
+
+    def lifetimes(self) -> dict[Hashable, float]:
+        """Return the seconds that are left to each key that will expire, in all of them. Raises DependencyError."""
+        left_s: dict[Hashable, float] = {}
+        for name in self._scenario.readable_dependencies:
+            if isinstance(kind := self.kind(name), Expiring):
+                of_server = _with_name(
+                    f"dependencies.{name} cannot be read", partial(kind.lifetimes, self.reader(name))
+                )
+                left_s |= {(name, key): seconds for key, seconds in of_server.items()}
+        return left_s
 
     def execute(self, name: str, script: str) -> None:
         """Execute SQL with the account of the application. Raises DependencyError."""

@@ -9,7 +9,8 @@ Each member is a row, since one key may hold the results of all inputs. Tables o
 
 # ruff: noqa: D102  # the protocol describes the methods
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
+from decimal import Decimal
 from typing import Any, ClassVar
 
 from onceproof.harness.base.errors import UnreadableStore
@@ -49,6 +50,15 @@ class Redis:
             prefix = "" if database == f"db{address.database or 0}" else f"{database}."
             with _client(address, int(database.removeprefix("db"))) as client:
                 yield Written(name=prefix, items=list(_rows(client)), key=("key", "member"))
+
+    def lifetimes(self, address: ServerAddress) -> dict[Hashable, float]:
+        with _client(address, 0) as client:
+            databases = [name for name, counts in client.info("keyspace").items() if counts["expires"]]
+        left_s: dict[Hashable, float] = {}
+        for database in databases:
+            with _client(address, int(database.removeprefix("db"))) as client:
+                left_s |= {(database, key): seconds for key, seconds in _lifetimes(client)}
+        return left_s
 
 
 def _client(address: ServerAddress, database: int) -> Any:
@@ -90,8 +100,20 @@ def _rows(client: Any) -> Iterator[dict[str, Any]]:
             yield {"key": _text(key), **member}
 
 
+def _lifetimes(client: Any) -> Iterator[tuple[bytes, float]]:
+    keys = list(client.scan_iter(count=10_000))
+    batch = client.pipeline(transaction=False)
+    for key in keys:
+        batch.pttl(key)
+    for key, left_ms in zip(keys, batch.execute(), strict=True):
+        if left_ms >= 0:
+            yield key, left_ms / 1000
+
+
 def _members(key_type: str, reply: Any) -> list[dict[str, Any]]:
-    if key_type in ("hash", "zset"):
+    if key_type == "zset":
+        return [{"member": member, "value": _in_digits(score)} for member, score in _pairs(reply).items()]
+    if key_type == "hash":
         return [{"member": member, "value": value} for member, value in _pairs(reply).items()]
     if key_type in ("list", "set"):
         return [{"member": _text(member)} for member in sorted(reply)]

@@ -9,10 +9,10 @@ from confluent_kafka import Consumer, KafkaException
 IS_FIXED = "FIXED" in os.environ
 
 
-def batches(is_stopping=lambda: False):
+def batches(is_stopping=lambda: False, session_ms=6_000):
     """Yield lists of events, each with its `place`, and commit after each list."""
     settings = {"group.id": "shop", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
-    settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
+    settings |= {"session.timeout.ms": session_ms, "heartbeat.interval.ms": 500}
     consumer = Consumer({**settings, "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]})
     consumer.subscribe(["payments"])
     while not is_stopping():
