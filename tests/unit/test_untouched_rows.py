@@ -1,63 +1,41 @@
-"""A run's folder has no row that neither the program nor the verdict has to do with."""
+"""A run's folder has no table that neither the program nor the verdict has to do with."""
 
-import pyarrow.parquet as pq
+import time
 
-from onceproof.harness.episodes import evidence, outcome, untouched
-from tests.simulated import Service, per_record, redelivers
+import pytest
 
-SCHEMA = """
-CREATE TABLE staff (name text PRIMARY KEY, token text);
-CREATE TABLE charges (ref text, cents int);
-CREATE TABLE stock (item text PRIMARY KEY, amount int);
-INSERT INTO staff VALUES ('ann', 'of-another-project');
-INSERT INTO charges VALUES ('of-last-year', 5);
-INSERT INTO stock VALUES ('tea', 9000);
-"""
+from onceproof.harness.episodes import untouched
+from onceproof.harness.episodes.evidence import Measurement
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.standard import Moments
+from onceproof.harness.record.written import Written
 
-
-def handle(world, order):
-    world.sql("INSERT INTO charges VALUES (?, ?)", order["id"], order["cents"])
-    world.sql("UPDATE stock SET amount = amount - 1")
+RENAMING = Renaming([Step(source="orders", record={"key": "17", "value": None})], [("orders", "key")], 400_000_000)
+PRODUCT = "fcc9e97f-6a4b-4989-89d4-59c502eee0ab"
 
 
-def deletes_staff(world, batch):
-    world.deliver(batch)
-    world.sql("DELETE FROM staff").connection.commit()
+def look(episodes, token="of another project"):
+    rows = {
+        "charges": [{"ref": RENAMING.mark(episode), "product": PRODUCT} for episode in range(episodes)],
+        "products": [{"id": PRODUCT}],
+        "payroll/staff": [{"token": token}],
+    }
+    return [Written(name=name, items=items, is_table=True) for name, items in rows.items()]
 
 
-def stored(tmp_path, monkeypatch, fault, waived=""):
-    """Return the text of the stored files, after showing that the outcome needs nothing else."""
-    service = Service(tmp_path, SCHEMA, per_record(handle))
-    service.draft()
-    of_run = outcome.of_run
-    judged = []
-
-    def noting(*arguments, **options):
-        judged.append(arguments)
-        return of_run(*arguments, **options)
-
-    monkeypatch.setattr(outcome, "of_run", noting)
-    whole = service.run(fault)
-    standard, promises, copies, effects = judged[-1]
-    smaller_standard, fewer_effects = untouched.left_out(standard, effects, promises.waives)
-    assert whole.differences
-    assert of_run(smaller_standard, promises, copies, fewer_effects) == whole
-    summary = evidence.Summary(
-        first_id=0, samples=[], repeats_a_key=False, standard=standard, tables=[], highest_ids=[]
-    )
-    folder = tmp_path / "episodes"
-    evidence.write(folder, summary, copies, effects, waived.__eq__)
-    return (folder / "standard.json").read_text() + str(pq.read_table(folder / evidence.EFFECTS_FILE).to_pylist())
-
-
-def test_only_the_rows_that_change_are_stored(tmp_path, monkeypatch):
-    text = stored(tmp_path, monkeypatch, redelivers)
-    assert [word in text for word in ("of-another-project", "of-last-year", "tea")] == [False, False, True]
-
-
-def test_a_row_that_changes_only_after_a_fault_is_stored(tmp_path, monkeypatch):
-    assert "of-another-project" in stored(tmp_path, monkeypatch, deletes_staff)
-
-
-def test_a_shared_row_of_a_waived_table_is_never_stored(tmp_path, monkeypatch):
-    assert "of-another-project" not in stored(tmp_path, monkeypatch, deletes_staff, waived="staff")
+@pytest.mark.parametrize(
+    ("last", "queries", "is_stored"),
+    [
+        pytest.param(look(109), [], False, id="untouched"),
+        pytest.param(look(109, "changed after a fault"), [], True, id="changed"),
+        pytest.param(look(109), ["SELECT * FROM payroll_staff"], True, id="queried"),
+    ],
+)
+def test_an_unchanged_table_is_stored_only_if_it_explains_ids_or_is_queried(last, queries, is_stored):
+    moments = Moments(before=look(0), beginnings=look(104), whole=look(104))
+    measurement = Measurement(renaming=RENAMING, began_s=time.time(), moments=moments, episodes=104)
+    smaller, stored = untouched.left_out(measurement, last, Promises(), queries)
+    for tables in (stored, smaller.moments.before, smaller.moments.whole):
+        assert [table.name for table in tables] == ["charges", "products", *["payroll/staff"] * is_stored]
