@@ -11,7 +11,7 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects
+from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects, untouched
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.evidence import Measurement
@@ -130,7 +130,10 @@ class RunEffects:
         """Write a final look and the last standard among the run's tables, and return how they differ."""
         folder = self._folder / evidence.OF_RUN
         load = self._load()
-        self._write(folder, final.look, final.own_copies, load, self._episodes(final.own_copies, load))
+        assert self._measurement is not None
+        queries = self._context.plan.scenario.episodes.invariants.values()
+        needed = untouched.left_out(self._measurement, final.look, self._promises, queries)
+        self._write(folder, *needed, final.own_copies, load, self._episodes(final.own_copies, load))
         self.mirrors.store(final.look, folder, self._secrecy.hide)
         if self._is_large(final.look):
             return self._outcome(*self._compare_on_spark(folder), unprocessed)
@@ -202,7 +205,7 @@ class RunEffects:
         self, look: Look, own: Sequence[Copy], load: CopyTable, *, under_way: int = 0
     ) -> tuple[list[Copy], Comparison]:
         """Return the episodes that were sent, and which of them differ in a look."""
-        assert self.standard is not None and self._reader is not None
+        assert self.standard is not None and self._reader is not None and self._measurement is not None
         episodes = self._episodes(own, load) + under_way
         if not self._is_large(look):
             sent = [*own, *load]
@@ -211,15 +214,14 @@ class RunEffects:
         self._scratch.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(prefix="look-", dir=self._scratch) as scratch:
             folder = Path(scratch).absolute() / "episodes"
-            self._write(folder, look, own, load, episodes)
+            self._write(folder, self._measurement, look, own, load, episodes)
             return self._compare_on_spark(folder)
 
-    def _write(self, folder: Path, look: Look, own: Sequence[Copy], load: CopyTable, episodes: int) -> None:
-        assert self._measurement is not None
+    def _write(
+        self, folder: Path, measurement: Measurement, look: Look, own: Sequence[Copy], load: CopyTable, episodes: int
+    ) -> None:
         covers = self._backdrop.covers
-        evidence.write(
-            folder, self._measurement, look, own_copies=own, load=load, episodes=episodes, is_backdrop=covers
-        )
+        evidence.write(folder, measurement, look, own_copies=own, load=load, episodes=episodes, is_backdrop=covers)
 
     def _compare_on_spark(self, folder: Path) -> tuple[list[Copy], Comparison]:
         from onceproof.verifiers.evidence import episode_comparison
