@@ -128,6 +128,6 @@ class Shop:
         items["state"] += [{"key": key, "value": {"last": number}} for key in (customer, "all")]
         items["state"].append({"key": customer, "value": None if damage == "tombstone" else {"closed": True}})
         if damage not in ("unanswered", "no-token"):
-            retry = {REPEATED: True, "id": self._uuid(), "by": self._process} if damage == "unstored-id" else {}
+            retry = {REPEATED: True, "id": self._dice.choice([self._uuid(), event])} if damage == "unstored-id" else {}
             items["api"].append({SAMPLE: "#1", STATUS: "201 Created", "order_id": order, **retry})
             self._marks.append(self.renaming.mark(copy.episode))

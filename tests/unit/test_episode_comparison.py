@@ -45,7 +45,8 @@ def test_each_way_gives_the_same_for_all_kinds_of_damage(compare, tmp_path):
     assert compare(tmp_path / "run", keeps_all=True) == expected
     assert BAIT_EPISODES[0] in expected.suspects
     assert min(expected.suspects) < SHARED
-    assert 0.8 * len(damaged) < len(damaged & expected.suspects) <= len(expected.suspects) < 2 * len(damaged)
+    assert len(damaged & expected.suspects) > 0.8 * len(damaged)  # a reused id may leave the same effects
+    assert len(expected.suspects) < 2 * len(damaged)
 
 
 @pytest.mark.parametrize("compare", ["groups"], indirect=True)

@@ -33,12 +33,13 @@ from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS, EPISODE_OUTPUTS
 from onceproof.verifiers.evidence import episode_tasks
 from onceproof.verifiers.evidence.episode_tasks import COPY, ITEMS, RESULT, Batches, Tasks
-from onceproof.verifiers.spark.frames import each_row, frozen, is_empty
+from onceproof.verifiers.spark.frames import each_row, frozen, is_empty, record_batches
 from onceproof.verifiers.spark.python_tasks import Task, mapped
 from onceproof.verifiers.spark.session import adapt, in_one_process, let_go, session
 
 ONE_TASK_MAX = 50_000  # rows and episodes
 _ROWS_OF_A_TASK = 1_000_000
+_ROWS_AT_ONCE = 10_000
 _ROUNDS_MAX = 8  # of passing groups on along ids; a longer chain puts all episodes that it may reach into one group
 _REMEMBERED = 2  # a run and its control run
 _FILES = (evidence.STANDARD_FILE, evidence.MOMENTS_FILE, evidence.COPIES_FILE, evidence.OUTPUTS_FILE)
@@ -144,7 +145,8 @@ class _Job:
         if has_workers(self._spark):
             ordered = self._divided(every, "episode").sortWithinPartitions("episode")
             return _results(ordered, self.tasks.compare_masked)
-        return _in_driver(self.tasks.compare_masked, every.toArrow().sort_by("episode").to_batches(10_000))
+        rows = pa.Table.from_batches(record_batches(every)).sort_by("episode")
+        return _in_driver(self.tasks.compare_masked, rows.to_batches(_ROWS_AT_ONCE))
 
     def _without_replaced(self, items: DataFrame) -> DataFrame:
         """Leave out the records of a `latest` topic that have a later one with their key, which is in another group."""

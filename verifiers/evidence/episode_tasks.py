@@ -190,10 +190,7 @@ def _joined(batches: Sequence[pa.RecordBatch]) -> pa.RecordBatch:
 
 
 def _ids_text(item: Item, leading: set[str]) -> str:
-    """Return each id on a line: 1 if it is `leading` or else 0, its value, a tab, and its field. Both are JSON.
-
-    A value is only ever compared with others, so it is not parsed again.
-    """
+    """Return each id on a line: 1 if it is `leading` or else 0, its value, a tab, and its field. Both are JSON."""
     return "\n".join(
         f"{generated in leading:d}{_quoted(generated)}\t{_quoted_field(path)}" for path, generated in item.ids
     )
@@ -201,7 +198,7 @@ def _ids_text(item: Item, leading: set[str]) -> str:
 
 def _ids(text: str) -> tuple[tuple[str, str], ...]:
     lines = (line[1:].partition("\t") for line in text.split("\n"))
-    return tuple([(_parsed(path), generated) for generated, _, path in lines])
+    return tuple([(_parsed(path), json.loads(generated)) for generated, _, path in lines])
 
 
 _quoted = json.encoder.encode_basestring_ascii

@@ -57,17 +57,18 @@ def columns(frame: DataFrame) -> list[list[Any]]:
 
     They come as Arrow data, which takes Python a tenth of the time that `each_row` takes for its rows.
     """
-    parts = _batches(frame)
+    parts = record_batches(frame)
     return [list(chain.from_iterable(part.column(i).to_pylist() for part in parts)) for i in range(len(frame.columns))]
 
 
 def integers(frame: DataFrame) -> list[NDArray[np.int64]]:
     """Return the same as arrays, of a frame that has only integers and no nulls."""
-    parts, none = _batches(frame), np.empty(0, dtype=np.int64)
+    parts, none = record_batches(frame), np.empty(0, dtype=np.int64)
     return [np.concatenate([none, *(part.column(i).to_numpy() for part in parts)]) for i in range(len(frame.columns))]
 
 
-def _batches(frame: DataFrame) -> Sequence[pa.RecordBatch]:
+def record_batches(frame: DataFrame) -> Sequence[pa.RecordBatch]:
+    """Return the rows of a frame as Arrow data, in any order."""
     if query := _shortcuts(frame):
         return query.record_batches()
     _ignore_open_sockets()

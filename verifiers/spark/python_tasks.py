@@ -19,6 +19,7 @@ _ROWS_AT_ONCE = 10_000
 
 def mapped(frame: DataFrame, task: Task, schema: pa.Schema) -> DataFrame:
     """Return the rows that `task` yields for the batches of each partition. They have this `schema`."""
+    _silence_accumulators(frame.sparkSession.sparkContext)
     if has_shortcuts(frame.sparkSession):
         from onceproof.verifiers.spark.shortcuts.arrow_map import map_in_arrow
 
@@ -34,3 +35,9 @@ def mapped(frame: DataFrame, task: Task, schema: pa.Schema) -> DataFrame:
 
     results = frame.rdd.mapPartitions(of_rows)
     return frame.sparkSession.createDataFrame(results, from_arrow_schema(schema), verifySchema=False)
+
+
+def _silence_accumulators(context: Any) -> None:
+    """After a Python task, the JVM keeps a connection to their server, which prints a traceback when the JVM ends."""
+    if server := getattr(context, "_accumulatorServer", None):
+        server.handle_error = lambda *_: None
