@@ -16,10 +16,12 @@ import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from pathlib import Path
 from types import SimpleNamespace
+
+import psutil
 
 TINY = 3_000
 SMALL = 150_000
@@ -35,16 +37,27 @@ def say(line):
 
 
 class Clock:
-    """The seconds of each phase."""
+    """The seconds of each phase, and the processor time of all of them, with that of Spark."""
 
     def __init__(self):
         self.seconds = Counter()
+        self.processor_s = 0.0
 
     @contextmanager
     def phase(self, name):
+        used_s = _processor_s()
         began = time.monotonic()
         yield
         self.seconds[name] += time.monotonic() - began
+        self.processor_s += _processor_s() - used_s
+
+
+def _processor_s():
+    used_s = 0.0
+    for process in (psutil.Process(), *psutil.Process().children(recursive=True)):
+        with suppress(psutil.Error):
+            used_s += sum(process.cpu_times()[:4])
+    return used_s
 
 
 def _reads(folder):
@@ -139,7 +152,7 @@ def measure(folder):
     [episodes] = (check for check in results.checks if check.name == "episodes")
     assert episodes.compared["effects"] == int(folder.name)
     peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / (1 << (20 if sys.platform == "darwin" else 10))
-    say(json.dumps({"seconds": clock.seconds, "peak_mb": peak_mb}))
+    say(json.dumps({"seconds": clock.seconds, "processor_s": clock.processor_s, "peak_mb": peak_mb}))
 
 
 def write(folder):
@@ -162,7 +175,8 @@ class Checkout:
         measured = json.loads(self._execute("--measure", size))
         seconds = sum(measured["seconds"].values())
         phases = ", ".join(f"{name} {phase_s:.1f} s" for name, phase_s in measured["seconds"].items())
-        say(f"{self._folder.name}, {size:,} records: {seconds:.1f} s ({phases}), {measured['peak_mb']:,.0f} MB")
+        used = f"{measured['processor_s']:.1f} s of processor time, {measured['peak_mb']:,.0f} MB"
+        say(f"{self._folder.name}, {size:,} records: {seconds:.1f} s ({phases}), {used}")
         return seconds, measured["peak_mb"]
 
     def _execute(self, action, size):
