@@ -24,6 +24,7 @@ Doubt = Literal[  # of several, a reason names the first
     "question",
     "varies",
     "ends-otherwise",
+    "amounts-of-ending",
     "differs",
     "unanswered",
     "retry-refused",
@@ -102,6 +103,10 @@ class Difference(Doubted):
     def is_repeat(self) -> bool:
         """Whether it is exactly what repeated steps give."""
         return self.happened == "repeated"
+
+    def is_loss_of(self, step: int) -> bool:
+        """Return whether it is the loss of just this step."""
+        return self.cls == "lost" and self.steps == (step,)
 
     def is_about(self, steps: Collection[int]) -> bool:
         """Return whether one of these steps may have to do with it."""

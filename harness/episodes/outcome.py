@@ -3,8 +3,10 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from operator import eq
 
-from onceproof.harness.episodes import finality, orphans, shared
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes import amounts, endings, finality, orphans, shared
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, joined
 from onceproof.harness.episodes.doubts import Doubts
@@ -85,6 +87,8 @@ def of_run(
     effects = orphans.adopted(standard, copies, effects)
     compared = [copy for copy in copies if suspects is None or copy.episode in suspects]
     matches = dict(_matches(standard, promises, compared, effects))
+    if not promises.has_invariants:
+        _compare_endings(standard, matches, effects)
     matched = [(copy, difference) for copy in compared for difference in matches[copy.episode].differences]
     deleted = [
         effect
@@ -99,9 +103,9 @@ def of_run(
         differences = matches[copy.episode].differences
         allowed = [difference for difference in differences if difference.is_allowed]
         if wrong := [difference for difference in differences if not difference.is_allowed]:
-            wrong = final.add(copy, list(doubts.add(copy, wrong)))
+            wrong = final.add(copy, list(doubts.add(copy, wrong)), matches[copy.episode].explained)
         damages += [(copy, difference) for difference in (*joined(wrong), *joined(allowed))]
-    other_endings = sum(match.has_other_ending for match in matches.values())
+    other_endings = sum(bool(match.ending) for match in matches.values())
     totals = []
     if not (standard.is_late or (other_endings and promises.has_invariants)):  # or nothing says where they should be
         lengths = Counter(
@@ -126,6 +130,9 @@ def _matches(
     matcher = Matcher(standard, promises, effects.tables)
     unseen = UnseenCalls(standard, promises, effects.tables)
     for copy in copies:
+        if copy.ending == "rejected":
+            matcher.note_rejection(copy, effects.of_episodes.get(copy.episode, ()))
+    for copy in copies:
         own = effects.of_episodes.get(copy.episode, ())
         match = matcher.match(copy, own)
         if copy.ending or copy.retried:
@@ -134,12 +141,22 @@ def _matches(
         yield copy.episode, match
 
 
+def _compare_endings(standard: Standard, matches: dict[int, Match], effects: Effects) -> None:
+    """Add to the matches how the episodes with one allowed ending differ from each other."""
+    alike = grouped(((match.ending, match.lengths), episode) for episode, match in matches.items() if match.ending)
+    for episodes in alike.values():
+        of_episodes = {episode: effects.of_episodes[episode] for episode in episodes}
+        for episode, difference in endings.disagreeing(of_episodes, standard):
+            matches[episode] = replace(matches[episode], differences=[*matches[episode].differences, difference])
+
+
 def _open_episodes(
     copies: Sequence[Copy], damages: Sequence[Damage], other_endings: int, *, is_at_rest: bool
 ) -> OpenEpisodes:
     """Return the episodes whose share in the totals is not known."""
     if not all(copy.in_order for copy in copies):
         return OpenEpisodes(episodes=len(copies), doubt="no-order", may_exceed=True)
+    damages = [(copy, difference) for copy, difference in damages if not _only_counts_otherwise(difference)]
     doubts = {doubt for _, difference in damages for doubt in difference.doubts}
     may_exceed = bool(other_endings or doubts & {"ends-otherwise", "overtaken"})
     if not is_at_rest:
@@ -147,3 +164,10 @@ def _open_episodes(
     unsettled = finality.UNSETTLED | {"other-response", "part-of-batch"}
     count = other_endings + len({copy.episode for copy, difference in damages if difference.doubts & unsettled})
     return OpenEpisodes(episodes=count, doubt="ends-otherwise" if other_endings else "may-come", may_exceed=may_exceed)
+
+
+def _only_counts_otherwise(difference: Difference) -> bool:
+    """Return whether rows differ only in numbers that have risen, as a count of attempts does. They move no total."""
+    words = ({effect.without_amounts() for effect in effects} for effects in (difference.missing, difference.extra))
+    has_risen = all(move > 0 for move in amounts.moves(difference.missing, difference.extra).values())
+    return "ends-otherwise" in difference.doubts and bool(difference.fields) and eq(*words) and has_risen

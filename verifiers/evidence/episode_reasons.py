@@ -1,6 +1,6 @@
 """Make reasons of the differences of episodes that are no findings: one for each output and doubt."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
@@ -38,8 +38,8 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
     "may-come": Reason(
         kind="stalled",
         code="effects-may-come",
-        says=f"the program may still hold the work for them; {_LATER}; if it never does, state in "
-        "[episodes.invariants] what must hold at the end, such as that no order is still pending",
+        says=f"the program may still hold the work for them; {_LATER}; if it must be done by "
+        "now, set always_finishes = true in [episodes]",
     ),
     "ends-otherwise": Reason(
         kind="indeterminate",
@@ -47,6 +47,12 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
         says=f"the samples never end so, but a correct program may after a fault; {_LATER}; if the difference is "
         "intended, add {waivers} to [effects.waive]; if it is another ending that you allow, list its value in "
         "[episodes.endings], and state what must still hold in [episodes.invariants]",
+    ),
+    "amounts-of-ending": Reason(
+        kind="indeterminate",
+        code="other-ending",
+        says="their ending is allowed, but nothing says that its amounts are right, and they are new or differ among "
+        "such episodes; state in [episodes.invariants] what they must be",
     ),
     "unread": Reason(kind="indeterminate", code="read-failed", says="the program has not answered a read at rest"),
     "unanswered": Reason(
@@ -115,10 +121,23 @@ def of_outcome(outcome: Outcome, blame: Blame, undisturbed: Outcome) -> Iterator
         for copy, difference in every
         if not blame.is_proved(difference)
     )
+    told = _inputs((copy, difference) for copy, difference in every if blame.is_proved(difference))
     for (why, output, _), alike in kinds.items():
+        untold = _inputs(alike) - told
+        told |= untold
         modes = {copy.mode for copy, difference in undisturbed.damages if difference.output == output}
         batching = ", but only if their steps come in one batch" if modes == {"burst"} else ""
-        yield _about(alike, _REASONS[why], batching)
+        yield replace(_about(alike, _REASONS[why], batching), inputs=len(untold) or None)
+
+
+def _inputs(differences: Iterable[_Open]) -> set[tuple[int, int]]:
+    """Return the episode and the step of their inputs. Where the steps are not known, the last one stands for them."""
+    return {
+        (copy.episode, step)
+        for copy, difference in differences
+        if copy and isinstance(difference, Difference)
+        for step in difference.steps or (copy.length - 1,)
+    }
 
 
 def _about(alike: Sequence[_Open], reason: Reason, batching: str) -> Reason:

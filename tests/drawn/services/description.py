@@ -20,6 +20,7 @@ class Description:
         self._programs = {}
         self._outputs = {}
         self._waivers = {}
+        self.lease_s = 0
         self._episodes = {}
 
     def add_record(self, topic, key, value):
@@ -65,8 +66,10 @@ class Description:
     def allow_ending(self, field, *values):
         self._episodes.setdefault("endings", {})[field] = list(values)
 
-    def as_mapping(self):
-        """Return what its TOML file would have."""
+    def as_mapping(self, *, promises_to_finish=True):
+        """Return what its TOML file would have. An owner who promises that says how long its leases are, too."""
+        finishes = {"always_finishes": True} if promises_to_finish else {}
+        done = {"done": {"by": f"quiet: {self.lease_s + 60}s"}} if promises_to_finish and self.lease_s > 60 else {}
         return {
             "name": "drawn",
             "about": "A drawn service.",
@@ -74,8 +77,9 @@ class Description:
             "workload": {"database": "postgresql"},
             "inputs": {step.source: self._input(step.source) for step in self.steps},
             "outputs": self._outputs,
-            "episodes": self._episodes,
+            "episodes": self._episodes | finishes,
             "effects": {"waive": self._waivers},
+            **done,
         }
 
     def _add_output(self, program, name, guarantee, **keys):
