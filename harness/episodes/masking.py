@@ -88,7 +88,7 @@ class Masking:
         def marked(found: re.Match[str]) -> str:
             value = found[0]
             replacement = self._replacement(found, traces)
-            if replacement == value:
+            if replacement == value or self._spellings.usual(value, self.tokens) != value:  # `mask` respells it first
                 return value
             replaced.append(value)
             kind = "fraction" if found.lastgroup == "digits" and "." in value else found.lastgroup

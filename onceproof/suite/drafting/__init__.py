@@ -2,7 +2,9 @@
 
     start, offers                 how the program is started, and the addresses that it is offered
     samples, sampling, feeding    the user's records, and the input and the order that they belong to
-    trial, trial_program          start the program, create the topics that it asks for, and watch it
+    trial, trial_run              start the program until a trial succeeds, and create the topics that it asks for
+    trial_servers, trial_program  where it finds its servers, and how the rig sees it
+    trial_observation             collects what a trial has seen
     replication, change_events    when a CDC program streams, and what its topics hold
     programs                      what each of several programs does, and when it is ready
     traffic, footprint            what the trial sees beside the outputs: requests, ports and files

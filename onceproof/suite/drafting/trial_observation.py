@@ -1,0 +1,80 @@
+"""End the programs of a trial, and collect all that it has seen."""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from onceproof.harness.base import database_sockets, listening
+from onceproof.harness.base.errors import WorkloadError
+from onceproof.harness.model.stores.databases import is_sqlite
+from onceproof.harness.record.events import Connecting
+from onceproof.suite.drafting import http_apis
+from onceproof.suite.drafting.observation import Observation
+from onceproof.suite.drafting.trial_run import Fed, Trial
+
+
+def of_trial(trial: Trial, fed: Fed) -> Observation:
+    """Return the observation of a trial whose experiment is over."""
+    experiment = fed.experiment
+    program = fed.program
+    tracker = trial.run.workers.tracker
+    assert tracker is not None
+    instances = trial.instances
+    traffic = trial.watch.traffic
+    ports = trial.run.cluster.address.ports
+    registry = instances.processes.schema_registry
+    database = trial.servers.database
+    assigned = trial.watch.assigned()
+    first = experiment.steps[0]
+    stops_at_poison = first.call is None and trial.watch.try_poison(first.source)
+    state = instances.state_folder(0)
+    has_stores = any(state.parent.glob("worker-*/kafka-streams"))
+    if not traffic.commits:  # it may commit when it ends
+        instances.stop_workers()
+        with suppress(WorkloadError):
+            trial.watch.pump()
+    for worker in instances.incarnations.workers:
+        if instances.incarnations.process(worker).running:
+            instances.kill(worker)
+    if trial.start.dependencies:
+        trial.watch.footprint.note_open_files(trial.start.folder.resolve())
+    ours = {*trial.offers.ports, *([int(registry.rpartition(":")[2])] if registry else [])}
+    calls = trial.watch.footprint.others_called()
+    if trial.run.plan.scenario.watches_connections:
+        reached = trial.run.history.events().of(Connecting, outcome="allowed")
+        with_ports = (event.address for event in reached if not database_sockets.is_socket(event.address))
+        calls = {listening.split(address) for address in with_ports if ":" in address}
+    start = http_apis.without_uncalled(trial.start, trial.called)
+    if start.compose:  # its other services were only proposed
+        used = {event.dependency for event in trial.run.dependencies.usage()}
+        used.update(name.partition(".")[0] for name in experiment.outputs.intersection(program.in_dependencies))
+        used.update(step.dependency for step in start.setup_steps)
+        start = replace(start, dependencies=tuple(entry for entry in start.dependencies if entry[0] in used))
+    return Observation(
+        start=start,
+        taken=trial.offers.taken(),
+        traffic=traffic,
+        footprint=trial.watch.footprint,
+        calls=sorted(each for each in calls if each[1] not in ours and not str(each[1]).startswith(str(ports))),
+        folder=trial.run.folder.resolve(),
+        prefix=trial.run.names.prefix,
+        inputs=fed.inputs,
+        preloaded=fed.preloaded,
+        experiment=experiment,
+        topics={topic: codecs for topic, codecs in program.formats.items() if topic in experiment.outputs},
+        tables={name: table for table, name in program.table_names.items() if name in experiment.outputs},
+        given_topics=trial.watch.topics,
+        partitions={
+            topic: len(trial.run.cluster.patient_admin.partitions(topic))
+            for topic in {*trial.watch.topics, *traffic.written}
+        },
+        assigned=assigned,
+        groups=sorted(tracker.profile.groups.get(0, ())),
+        protocols=set(tracker.memberships.protocols.values()),
+        has_database=bool(database) and not is_sqlite(database),
+        has_temporary_stores=has_stores,
+        in_dependencies={name: own for name, own in program.in_dependencies.items() if name in experiment.outputs},
+        called=list(trial.called.items()),
+        programs=trial.programs,
+        ports=trial.ports,
+        stops_at_poison=stops_at_poison,
+    )
