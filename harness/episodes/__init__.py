@@ -15,7 +15,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     histories           the other ways to send the samples, whose ends decide doubts
     differences         what is wrong with the effects of one episode on one output
     match               has an episode its effects? It asks `comparison`, `batches` and `endings`
-    comparison          the differences from one end, with `states`, `amounts`, `guarantees` and `generated_ids`
+    comparison          the differences from one end, with `states`, `amounts`, `sums`, `guarantees`, `generated_ids`
     orphans, unseen     the effects of a request whose response has not come, and what no effect shows of it
     shared              what is wrong with the effects that belong to no single episode
     doubts              which differences a correct program might have left

@@ -14,7 +14,7 @@ from onceproof.harness.episodes.differences import Difference, Happened
 from onceproof.harness.episodes.effect import Effect
 
 Moves = dict[tuple[str, str], Decimal]
-_RESTS_MAX = 2_000
+_RESTS_MAX = 500
 
 
 def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
@@ -70,30 +70,20 @@ def is_multiple(moved: Moves, states: Sequence[Sequence[Effect]]) -> bool:
     return False
 
 
-def can_give(moved: Moves, of_steps: Sequence[Moves], happened: Happened) -> bool | None:
-    """Return whether any steps, each dropped or else repeated any number of times, move the amounts by just so much.
+def can_give(moved: Decimal, of_steps: Sequence[Decimal], happened: Happened) -> bool | None:
+    """Return whether any steps, each dropped or else repeated any number of times, move an amount by just so much.
 
     Return None if that is not known, as when one step undoes another.
     """
-    signs = {(name, amount > 0) for of_step in of_steps for name, amount in of_step.items()}
-    if len(signs) > len({name for name, _ in signs}):
+    if len({move > 0 for move in of_steps if move}) > 1:
         return None
-    wanted = moved if happened == "repeated" else {name: -amount for name, amount in moved.items()}
-    rests = {frozenset(wanted.items())}
-    for of_step in filter(None, of_steps):
-        rests |= {less for rest in rests for less in _without_step(dict(rest), of_step, once=happened == "dropped")}
+    rests = {moved if happened == "repeated" else -moved}
+    for move in filter(None, of_steps):
+        most = 1 if happened == "dropped" else _RESTS_MAX
+        rests |= {rest - times * move for rest in rests for times in range(1, min(most, int(rest / move)) + 1)}
         if len(rests) > _RESTS_MAX:
             return None
-    return frozenset() in rests
-
-
-def _without_step(rest: Moves, of_step: Moves, *, once: bool) -> Iterator[frozenset[tuple[tuple[str, str], Decimal]]]:
-    """Yield what is left after taking a step away once, twice and so on, as long as no amount changes its sign."""
-    for _ in range(1 if once else _RESTS_MAX + 1):
-        if any(rest.get(name, 0) / amount < 1 for name, amount in of_step.items()):
-            return
-        rest = {name: left for name, amount in rest.items() if (left := amount - of_step.get(name, 0))}
-        yield frozenset(rest.items())
+    return 0 in rests
 
 
 def counts_writes(states: Sequence[Sequence[Effect]]) -> set[str]:

@@ -10,8 +10,8 @@ from dataclasses import replace
 from functools import lru_cache
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import amounts, generated_ids, guarantees
-from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes import amounts, generated_ids, guarantees, sums
+from onceproof.harness.episodes.differences import Difference, Doubt
 from onceproof.harness.episodes.effect import LINKS, REPEATED, STATUS, TIME, Effect, is_amount, only_lacks_elements
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
@@ -57,7 +57,8 @@ class Comparison:
         extra = tuple((Counter(actual) - Counter(expected)).elements())
         if strange := tuple(effect for effect in extra if effect not in expected):
             changed = self._changed(output, missing, extra, length)
-            if not (changed.doubts or self._promises.asks_about_fields(output)):
+            may_be_ending = self._promises.endings and len(strange) < len(extra)
+            if not (changed.doubts or may_be_ending or self._promises.asks_about_fields(output)):
                 yield changed
                 return
             # A doubt about these effects covers neither the others that are missing, nor those that are there twice.
@@ -80,13 +81,16 @@ class Comparison:
         moved = amounts.moves(missing, extra)
         states = self._states_of(output, length)
         fit = amounts.fit(moved, states)
-        if any(self._states.is_other(effect, is_explained=fit is not None) for effect in extra):
+        is_explained = fit is not None or amounts.is_multiple(moved, states)
+        if any(self._states.is_other(effect, is_explained=is_explained) for effect in extra):
             # A number that is always 1 may count attempts. If it is all that the samples write, it may be the result.
-            is_only_result = self._standard.outputs == {output} and amounts.have_only_risen(difference)
-            if is_only_result:
-                difference = guarantees.unless_added_up(difference, "ends-otherwise", self._standard, states)
-            if difference.doubts or not is_only_result:
-                return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
+            if self._standard.outputs != {output} or not amounts.have_only_risen(difference):
+                return _as_other_ending(difference)
+            difference = self._unless_set(difference, states, "ends-otherwise")
+        elif is_explained and output in self._tables and self._states.may_be_ordinals(extra):
+            difference = self._unless_set(difference, states, "differs")
+        if "ends-otherwise" in difference.doubts:
+            return _as_other_ending(difference)
         if not missing and any(map(self._states.has_new_words, extra)):  # such as a note on a duplicate
             return replace(difference, cls="corrupted").in_doubt("differs")
         if all(TIME in effect.key for effect in extra) and not moved:
@@ -100,6 +104,14 @@ class Comparison:
             return replace(difference, happened="dropped", steps=self._standard.steps_writing(missing, length))
         has_new_text = any(not is_amount(text) for effect in extra for _, text in self._states.unknown_fields(effect))
         return replace(difference, cls="corrupted") if has_new_text else difference
+
+    def _unless_set(self, difference: Difference, states: Sequence[Sequence[Effect]], meanwhile: Doubt) -> Difference:
+        """Return a difference as it is if its numbers are sums. It has the doubt `meanwhile` until that is measured."""
+        telling = sums.telling_histories(difference, states)
+        is_sum = sums.are_added(difference, telling, self._standard, states)
+        if is_sum is None:
+            return difference.in_doubt(meanwhile, telling)
+        return difference if is_sum else difference.in_doubt("ends-otherwise")
 
     def _records_agree(self, fitted: Difference) -> bool:
         """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
@@ -152,6 +164,10 @@ class Comparison:
         *shorter, whole = (set(self._standard.stored(some)) for some in self._standard.beginnings[: length + 1])
         actual = set(self._standard.stored(effects))
         return actual != whole and actual in shorter
+
+
+def _as_other_ending(difference: Difference) -> Difference:
+    return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
 
 
 def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[Effect, ...]:

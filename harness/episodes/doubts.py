@@ -32,7 +32,7 @@ class Doubts:
         self._standard = standard
         self._promises = promises
         self._effects = effects
-        self._unsteady = standard.unsteady_effects(promises)
+        self._unsteady = set(() if promises.independent else standard.unsteady or ())
         self._purged = {effect.output for effect in deleted} & effects.tables
 
     def add(self, copy: Copy, differences: Sequence[Difference]) -> Iterator[Difference]:
@@ -52,6 +52,8 @@ class Doubts:
             difference = difference.in_doubt("question")
         if self._unsteady.intersection(difference.missing or difference.extra):
             difference = difference.in_doubt("varies")
+        if difference.cls == "lost" and self._may_lack_only_repeats(copy, difference):
+            difference = difference.in_doubt("guarantee")
         if not copy.in_order:
             difference = difference.in_doubt("no-order")
         if difference.output in self._effects.unread and difference.cls != "duplicate":
@@ -59,6 +61,14 @@ class Doubts:
         if difference.output in self._purged and difference.cls == "lost":
             difference = difference.in_doubt("deleted")
         return difference
+
+    def _may_lack_only_repeats(self, copy: Copy, loss: Difference) -> bool:
+        """Return whether an at-least-once topic still has the records of which one step has left several."""
+        if loss.output in self._effects.tables or self._promises.guarantee(loss.output) != "at-least-once":
+            return False
+        written = [effect for step in loss.steps for effect in self._standard.added_by(step)]
+        actual = self._effects.of_episodes.get(copy.episode, ())
+        return all(written.count(effect) > 1 and effect in actual for effect in loss.missing)
 
     def _unacknowledged(self, copy: Copy, differences: Sequence[Difference]) -> Iterator[tuple[int, list[History]]]:
         """Yield each step whose response is not the usual one, with the history that would show a retry's."""
@@ -77,6 +87,8 @@ class Doubts:
 
     def _unless_overtaken(self, copy: Copy, difference: Difference) -> Difference:
         orders = self._other_orders(copy, difference)
+        if not orders or difference.is_repeat or self._is_repeated_often(copy, difference):  # no order repeats a step
+            return difference
         ends = [end for end in map(self._standard.end_of, orders) if end is not None]
         if len(ends) < len(orders):
             return difference.in_doubt("overtaken", orders)
@@ -126,8 +138,6 @@ class Doubts:
 
     def _may_explain(self, end: End, copy: Copy, difference: Difference) -> bool:
         """Return whether an episode may have gone as a history did, which differs on the same output."""
-        if difference.is_repeat or self._is_repeated_often(copy, difference):
-            return comparable(difference.extra) <= comparable(end.effects)
         if not end.is_answered_as(self._standard.statuses):
             return True  # its API has refused that order, so nothing shows what its consumers would do
         usual = comparable(self._standard.beginnings[copy.length])

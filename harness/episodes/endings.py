@@ -63,10 +63,10 @@ def disagreeing(effects: Mapping[int, Sequence[Effect]], standard: Standard) -> 
 
 
 def _has_new_amount(effect: Effect, standard: Standard) -> bool:
-    """A record or a row of a kind that only the ending writes may have any amount."""
+    """A record, a row or a field of a kind that only the ending writes may have any amount."""
     if all(effect.without_amounts() != known.without_amounts() for known in standard.known):
         return False
     return any(
-        amount and effect.cells[path] not in standard.values[effect.output, field_of(path)]
+        amount and effect.cells[path] not in standard.values.get((effect.output, field_of(path)), [effect.cells[path]])
         for path, amount in effect.amounts.items()
     )

@@ -14,7 +14,7 @@ import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, fields, replace
 from decimal import Decimal
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ from onceproof.harness.base.errors import BadInput, in_a_line
 from onceproof.harness.episodes import numbers, standard, words
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.copy_table import CopyTable
+from onceproof.harness.episodes.effect import LINKS
 from onceproof.harness.episodes.fields import Call, Step, repeats_a_key
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
@@ -156,11 +157,12 @@ def read(folder: Path, promises: Promises) -> Evidence:
     path = folder / STANDARD_FILE
     raw = documents.read(path, schema_version=SCHEMA_VERSION, older=[1], missing="a run with episodes has this file")
     if raw["schema_version"] == 1:
-        return Evidence(summary=documents.parse(path, raw, _SUMMARY))
+        stored = documents.parse(path, raw, _SUMMARY)
+        return Evidence(summary=replace(stored, standard=_without_repeats(stored, promises)))
     document = documents.parse(path, raw, _DOCUMENT)
     described = document.outputs_of_moments
-    stored = written_table.read(folder / MOMENTS_FILE, _named_by_index(described))
-    of_moments = [replace(output, name=own.name) for output, own in zip(stored, described, strict=True)]
+    numbered = written_table.read(folder / MOMENTS_FILE, _named_by_index(described))
+    of_moments = [replace(output, name=own.name) for output, own in zip(numbered, described, strict=True)]
     try:
         steps = [replace(step, record=_unpacked(step.record, [])) for step in document.steps]
         measurement = Measurement(
@@ -183,6 +185,18 @@ def read(folder: Path, promises: Promises) -> Evidence:
         unread=sorted(output.name for output in document.outputs if output.is_partial),
     )
     return Evidence(summary=summary, reader=reader, outputs=document.outputs, episodes=document.episodes)
+
+
+def _without_repeats(summary: Summary, promises: Promises) -> Standard:
+    """Version 1 measured each beginning once. A record in it is a repeat if a longer one has that less often."""
+    beginnings = [list(effects) for effects in summary.standard.beginnings]
+    for longer, shorter in pairwise(reversed(beginnings)):
+        for record in set(shorter).intersection(longer):
+            is_state = record.output in (LINKS, *summary.tables, *promises.latest)
+            may_repeat = not is_state and promises.guarantee(record.output) == "at-least-once"
+            while may_repeat and shorter.count(record) > longer.count(record):
+                del shorter[len(shorter) - 1 - shorter[::-1].index(record)]
+    return replace(summary.standard, beginnings=beginnings)
 
 
 def read_copies(paths: Iterable[Path]) -> list[Copy]:

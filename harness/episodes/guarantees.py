@@ -7,13 +7,13 @@
 A history in which each step comes twice shows whether it does. An average or a maximum would not.
 """
 
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from decimal import Decimal
 from itertools import pairwise
 
-from onceproof.harness.episodes import amounts, histories
-from onceproof.harness.episodes.differences import Difference, Doubt, Happened
+from onceproof.harness.episodes import amounts, histories, sums
+from onceproof.harness.episodes.differences import Difference, Happened
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
@@ -29,35 +29,28 @@ def apply(
     If its output keeps a state, `states` has that after no step of its episode, after one, and so on.
     """
     allowed = _ALLOWS.get(promises.guarantee(difference.output))
+    expected, actual = (
+        {effect.without_amounts() for effect in some} for some in (difference.missing, difference.extra)
+    )
+    keeps_words = actual >= expected if allowed == "repeated" else actual <= expected
     if difference.happened == allowed:
-        return replace(difference, is_allowed=True)
+        is_explained = keeps_words or allowed == "dropped"
+        return replace(difference, is_allowed=True) if is_explained else difference.in_doubt("guarantee")
     if allowed is None or difference.doubts or difference.happened or difference.cls == "reordered":
         return difference
     if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
         return difference  # a repeat adds records, and does not change their text
     moved = amounts.moves(difference.missing, difference.extra)
-    expected, actual = (Counter(map(Effect.without_amounts, some)) for some in (difference.missing, difference.extra))
-    has_only_other_amounts = moved and (actual == expected if allowed == "repeated" else actual <= expected)
-    if states is None or not has_only_other_amounts:
+    if states is None or not (moved and keeps_words and actual <= expected):
         return difference.in_doubt("guarantee")
-    of_steps = [amounts.in_fields(amounts.moves(before, after), moved) for before, after in pairwise(states)]
-    is_given = amounts.can_give(moved, of_steps, allowed)
-    if is_given is None:
-        return difference.in_doubt("guarantee")
-    if is_given:
-        return replace(difference, happened=allowed, is_allowed=True)
-    return unless_added_up(difference, "guarantee", standard, states)
-
-
-def unless_added_up(
-    difference: Difference, doubt: Doubt, standard: Standard, states: Sequence[Sequence[Effect]]
-) -> Difference:
-    """Return a difference with a doubt, unless each step that comes twice is seen to move its fields twice."""
-    twice = histories.twice(len(states) - 1)
-    if (end := standard.end_of(twice)) is None:
-        return difference.in_doubt(doubt, [twice])
-    moved = amounts.moves(difference.missing, difference.extra)
-    measured = [effect for effect in end.effects if effect.output == difference.output]
-    by_steps = amounts.in_fields(amounts.moves(states[0], states[-1]), moved)
-    by_repeats = amounts.in_fields(amounts.moves(states[-1], measured), moved)
-    return difference if by_steps and by_repeats == by_steps else difference.in_doubt(doubt)
+    # A step need not be atomic, so each amount may have had it another number of times.
+    of_steps = [amounts.moves(before, after) for before, after in pairwise(states)]
+    are_given = {
+        amounts.can_give(amount, [of_step.get(name, Decimal()) for of_step in of_steps], allowed)
+        for name, amount in moved.items()
+    }
+    if False not in are_given:
+        return difference.in_doubt("guarantee") if None in are_given else replace(difference, is_allowed=True)
+    twice = [histories.twice(len(of_steps))]
+    is_sum = sums.are_added(difference, twice, standard, states)
+    return difference if is_sum else difference.in_doubt("guarantee", twice if is_sum is None else ())

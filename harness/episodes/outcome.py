@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes import amounts, endings, finality, orphans, shared
+from onceproof.harness.episodes import endings, finality, orphans, shared
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, joined
 from onceproof.harness.episodes.doubts import Doubts
@@ -158,8 +158,6 @@ def _open_episodes(
     """Return the episodes whose share in the totals is not known."""
     if not all(copy.in_order for copy in copies):
         return OpenEpisodes(episodes=len(copies), doubt="no-order", may_exceed=True)
-    # A count of attempts that has risen moves no total.
-    damages = [(copy, difference) for copy, difference in damages if not amounts.have_only_risen(difference)]
     doubts = {doubt for _, difference in damages for doubt in difference.doubts}
     may_exceed = bool(other_endings or doubts & {"ends-otherwise", "overtaken"})
     if not is_at_rest:

@@ -13,9 +13,11 @@ from http import HTTPStatus
 
 from onceproof.harness.episodes.copies import EMPTY, STANDARD, first_of_load
 from onceproof.harness.episodes.effect import LINKS, Effect, field_of, restored_ids
+from onceproof.harness.episodes.fields import list_fields
 from onceproof.harness.episodes.histories import End, History
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
+from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
 
 Look = Sequence[Written]
@@ -37,7 +39,8 @@ class Standard:
     `emptied` are the tables whose rows the program has deleted again. `follows` has, for each call that writes, the
     earlier ones with which it has an id in common. `stored_ids` are the fields of responses whose ids are kept.
     `rolled_back` are the steps that end in ROLLBACK. `ends` are those of other histories, if some were asked for.
-    `unsteady` is None if the standard was measured only once.
+    `given_numbers` are the whole numbers in the samples, apart from ids. A standard of version 1 has neither these nor
+    `unsteady`.
     """
 
     beginnings: list[list[Effect]]
@@ -57,6 +60,7 @@ class Standard:
     stored_ids: list[tuple[str, str]] = field(default_factory=list)
     rolled_back: list[int] = field(default_factory=list)
     unsteady: list[Effect] | None = None
+    given_numbers: list[str] | None = None
     ends: list[End] = field(default_factory=list)
 
     @property
@@ -147,8 +151,12 @@ class Standard:
             ids.update(*(self._ids_of_steps[step] for step in steps))
 
     def with_followers(self, steps: Collection[int]) -> set[int]:
-        """Return some steps, and the later calls that have an id in common with one of them."""
-        return {*steps, *(step for step, earlier in enumerate(self.follows) if not set(earlier).isdisjoint(steps))}
+        """Return some steps, and the later calls that have an id in common with one of them, or with such a call."""
+        followers = set(steps)
+        for step, earlier in enumerate(self.follows):
+            if not followers.isdisjoint(earlier):
+                followers.add(step)
+        return followers
 
     def answers_by_id(self, output: str) -> bool:
         """Return whether an output has one response for each call, and not the rows of a list."""
@@ -159,13 +167,6 @@ class Standard:
         """Return the step of a response, and the response to it in an episode of this length; else that one itself."""
         usual = next((effect for effect in self.beginnings[length] if effect[:2] == response[:2]), response)
         return max(self.steps_writing([usual], length), default=0), usual
-
-    def unsteady_effects(self, promises: Promises) -> set[Effect]:
-        """Return the effects that are no standard. If it was measured once, a relay may have repeated one of them."""
-        if self.unsteady is not None:
-            return set() if promises.independent else set(self.unsteady)
-        twice = (effect for added in self._added for effect in added if added.count(effect) > 1)
-        return {effect for effect in twice if promises.guarantee(effect.output) == "at-least-once"}
 
     def end_of(self, history: History) -> End | None:
         """Return the end of a history, if that is measured."""
@@ -262,8 +263,15 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
         follows=reader.renaming.follows(),
         stored_ids=sorted(reader.stored_ids),
         unsteady=sorted(unsteady),
+        given_numbers=_given_numbers(reader.renaming),
         ends=_ends(moments, later, reader.read(moments.withheld, episodes)),
     )
+
+
+def _given_numbers(renaming: Renaming) -> list[str]:
+    fields = ((step.source, *field) for step in renaming.steps for field in list_fields(step.record))
+    texts = (str(value).removeprefix("-") for source, path, value in fields if (source, path) not in renaming.fields)
+    return sorted({text for text in texts if text.isdecimal()})
 
 
 def _ends(moments: Moments, at_rest: Effects, withheld: Effects) -> list[End]:

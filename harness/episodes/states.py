@@ -4,13 +4,15 @@ Only the values of a field decide that, and never its name.
 """
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
+from itertools import combinations
 
 from onceproof.harness.episodes.effect import OPENS, Effect, field_of, is_amount, without_ids
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
-_CODE = re.compile(r"-?[0-9]{1,2}")
+_CODE = re.compile(r"-?[0-9]{1,3}")
+_SMALL = re.compile(r"-?[0-9]{1,2}")
 _BITS = {"0", "1"}
 
 
@@ -19,6 +21,7 @@ class States:
 
     def __init__(self, standard: Standard, promises: Promises, tables: Collection[str]) -> None:
         self._values = standard.values
+        self._given = standard.given_numbers
         self._promises = promises
         self._tables = tables
         self._known_states = {self._state(effect) for effect in standard.known if effect.output in tables}
@@ -49,6 +52,14 @@ class States:
             for field, text in unknown
         )
 
+    def may_be_ordinals(self, rows: Sequence[Effect]) -> bool:
+        """Return whether rows have new numbers only where the standard has a series of codes, such as 10, 20 and 30."""
+        unknown = [(row, field, text) for row in rows for field, text in self.unknown_fields(row)]
+        return bool(unknown and self._given is not None) and all(
+            len(self._values.get((row.output, field), ())) > 1 and self._is_code(row, field, text)
+            for row, field, text in unknown
+        )
+
     def has_other_flag(self, effect: Effect) -> bool:
         """Return whether a field that says nothing about the samples has another value."""
         return any(self._is_flag(effect.output, field, text) for field, text in self.unknown_fields(effect))
@@ -62,14 +73,19 @@ class States:
         known = self._values.get((output, field), set())
         if len(known) > 1:
             return False
-        is_reset = text == "0" and all(map(_CODE.fullmatch, known))
+        is_reset = text == "0" and all(map(_SMALL.fullmatch, known))
         return is_reset or all(usual in _BITS or not (is_amount(usual) or OPENS in usual) for usual in known)
 
     def _is_code(self, effect: Effect, field: str, text: str) -> bool:
-        """A small number may stand for a state, unless the standard counts 1, 2 and so on in that field."""
+        """A small number may stand for a state, unless that field follows the numbers in the samples."""
         known = self._values.get((effect.output, field), set())
-        is_count = {"1", "2"} <= known <= set(map(str, range(len(known) + 1)))
-        return not is_count and all(map(_CODE.fullmatch, (*known, text)))
+        if self._given is None:
+            return all(map(_SMALL.fullmatch, (*known, text)))
+        if not all(map(_CODE.fullmatch, (*known, text))):
+            return False
+        numbers = sorted(map(int, known))
+        steps = {abs(number) for number in numbers} | {higher - lower for lower, higher in combinations(numbers, 2)}
+        return not any(str(step) in self._given for step in steps - {0, 1})
 
     def _state(self, row: Effect) -> tuple[str, frozenset[tuple[str, str]]]:
         """Return a row without its amounts, but with the fields that are only ever 0 or 1."""

@@ -50,11 +50,10 @@ def _holds(row: Effect, record: Effect) -> bool:
     )
 
 
-def has_left_nothing(standard: Standard, copy: Copy, differences: Sequence[Difference]) -> bool:
-    """Return whether an episode lacks all that its steps write, also to the outputs that are waived."""
+def has_left_nothing(standard: Standard, copy: Copy, step: int, differences: Sequence[Difference]) -> bool:
+    """Return whether an episode lacks all that a step leaves, also in the outputs that are waived."""
     missing = Counter(effect for difference in differences for effect in difference.missing)
-    unwritten = (LINKS, *standard.responses, *standard.reads)
-    written = Counter(effect for effect in standard.beginnings[copy.length] if effect.output not in unwritten)
+    written = Counter(standard.stored(standard.added_by(step))) & Counter(standard.beginnings[copy.length])
     return bool(written) and written <= missing
 
 

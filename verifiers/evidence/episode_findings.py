@@ -92,6 +92,8 @@ class _Teller:
         says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
         if first.is_repeat and set(amounts.moves(first.missing, first.extra).values()) == {len(first.steps)}:
             says += "; if such a field only counts writes, as a version does, add it to [effects.waive]"
+        if first.cls == "lost" and first.extra and first.output not in self._standard.reads:  # its row still waits
+            says += '; if a job takes them up again after more than a minute, set by = "quiet: 300s" in [done]'
         programs = {self._first_program(copy) for copy, _ in damages}
         if named := sorted(programs - {""}):
             says += f"; the first program whose effects differ is {' or '.join(named)}"
@@ -106,7 +108,10 @@ class _Teller:
         )
 
     def _has_left_nothing(self, copy: Copy) -> bool:
-        return episode_calls.has_left_nothing(self._standard, copy, self._differences[copy.episode])
+        """Return whether the first damaged step of an episode has no effect at all."""
+        differences = self._differences[copy.episode]
+        step = min((step for difference in differences for step in difference.steps), default=copy.length - 1)
+        return episode_calls.has_left_nothing(self._standard, copy, step, differences)
 
     def _first_program(self, copy: Copy) -> str:
         pipeline = self._tables.pipeline

@@ -25,6 +25,7 @@ from onceproof.harness.context import recovery
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.episodes import blame, finality
 from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.finality import Damage, Passing
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
@@ -238,9 +239,9 @@ def left_behind(sent: list[Copy], found: Outcome, steps: int, *, calm_until: flo
     Open differences count only in episodes that have ended by `calm_until`, since they make every plan undecided.
     """
     passing = Passing(sent, found.damages, steps)
-    return [
-        (copy, difference)
-        for copy, difference in found.damages
-        if (not difference.doubts or (copy.ended < calm_until and difference.doubt not in finality.IN_PASSING))
-        and not passing.may_be_on_its_way(copy, difference)
-    ]
+
+    def counts(copy: Copy, difference: Difference) -> bool:
+        is_decidable = not difference.doubts or bool(difference.is_repeat and difference.histories)
+        return is_decidable or (copy.ended < calm_until and difference.doubt not in finality.IN_PASSING)
+
+    return [damage for damage in found.damages if counts(*damage) and not passing.may_be_on_its_way(*damage)]

@@ -108,10 +108,10 @@ class Measuring:
         numbers = standard.episodes_of_second_measurement(self._steps)
         copies = [Copy(episode=number, length=self._steps, mode="paced") for number in numbers]
         send = self._rig.begin(self._renaming, copies)
-        again = []
+        again: list[Look] = []
         for sent in range(1, self._steps + 1):
             send(dict.fromkeys(numbers, sent))
-            again.append(self._await(numbers, sent, patience_s))
+            again.append(self._await(numbers, sent, patience_s, earlier=again[-1] if again else ()))
         self._rig.refuse_failures()
         return replace(moments, again=again)
 
@@ -127,15 +127,21 @@ class Measuring:
                 return True
         return bool(standard.disagreement(self._effects(reader, whole, STANDARD), bursts[-1], self._promises))
 
-    def _await(self, episodes: Sequence[int], sent: int, patience_s: float) -> Look:
+    def _await(self, episodes: Sequence[int], sent: int, patience_s: float, earlier: Look = ()) -> Look:
+        """Return the outputs once these episodes have as many effects as their burst, and have moved on as it has."""
         reader = self._new_reader(self._moments.before, self._moments.beginnings)
-        burst = self._effects(reader, self._moments.beginnings, STANDARD + sent)
+        bursts = self._bursts(reader, self._moments.beginnings)
+        sizes = Counter(effect.output for effect in bursts[sent])
 
-        def has_caught_up(look: Look) -> bool:
-            sizes = (Counter(effect.output for effect in self._effects(reader, look, number)) for number in episodes)
-            return all(size >= Counter(effect.output for effect in burst) for size in sizes)
+        def has_caught_up(look: Look, episode: int) -> bool:
+            effects = self._effects(reader, look, episode)
+            has_moved = bursts[sent] == bursts[sent - 1] or effects != self._effects(reader, earlier, episode)
+            return has_moved and Counter(effect.output for effect in effects) >= sizes
 
-        return self._rig.settle(self._quiet_s, is_complete=has_caught_up, patience_s=patience_s, needs_commits=True)
+        def is_complete(look: Look) -> bool:
+            return all(has_caught_up(look, episode) for episode in episodes)
+
+        return self._rig.settle(self._quiet_s, is_complete=is_complete, patience_s=patience_s, needs_commits=True)
 
     @property
     def _has_calls(self) -> bool:
