@@ -126,7 +126,7 @@ class _Teller:
             others = [other for other in self._differences[copy.episode] if other != difference]
             source, _ = self._tables.pipeline.source_at(index)
             if source.traits.called and source.kind != SQL:
-                differing = {other.output for other in others}
+                differing = {other.output for other in (difference, *others)}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
                 sample["request"]["left_nothing"] = self._has_left_nothing(copy)
             if program := self._first_program(copy):
