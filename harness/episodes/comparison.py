@@ -48,7 +48,8 @@ class Comparison:
                 of_output = self._compare_output(output, length, actual.get(output, []))
                 differences += (self._under_guarantee(difference, length) for difference in of_output)
         if all(difference.is_allowed for difference in differences):
-            differences += generated_ids.differences(expected.get(LINKS, []), actual.get(LINKS, []), self._promises)
+            links = expected.get(LINKS, []), actual.get(LINKS, [])
+            differences += generated_ids.differences(*links, self._promises, self._standard.key_columns)
         return differences
 
     def _compare_output(self, output: str, length: int, actual: Sequence[Effect]) -> Iterator[Difference]:

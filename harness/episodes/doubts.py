@@ -33,6 +33,10 @@ class Doubts:
         self._promises = promises
         self._effects = effects
         self._unsteady = set(() if promises.independent else standard.unsteady or ())
+        # The row that marks an ending may have no id that leads to its episode.
+        unowned = effects.shared.keys() - dict(standard.shared_after).keys()
+        has_unowned_ending = any(promises.marks_ending(None, effect) for effect in unowned)
+        self._has_only_known_ends = promises.always_finishes and not has_unowned_ending
         self._purged = {effect.output for effect in deleted} & effects.tables
 
     def add(self, copy: Copy, differences: Sequence[Difference]) -> Iterator[Difference]:
@@ -138,6 +142,9 @@ class Doubts:
 
     def _may_explain(self, end: End, copy: Copy, difference: Difference) -> bool:
         """Return whether an episode may have gone as a history did, which differs on the same output."""
+        actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
+        if self._has_only_known_ends:
+            return actual.keys() == comparable(end.effects).keys()
         if not end.is_answered_as(self._standard.statuses):
             return True  # its API has refused that order, so nothing shows what its consumers would do
         usual = comparable(self._standard.beginnings[copy.length])
@@ -150,7 +157,6 @@ class Doubts:
             return False
         if difference.extra and all(effect.output != difference.output for effect in new):
             return False
-        actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
         signs = {effect.without_amounts() for effect in new} - {effect.without_amounts() for effect in usual}
         return not signs or any(effect.without_amounts() in signs for effect in actual)
 

@@ -55,28 +55,37 @@ class Matcher:
 
     def match(self, copy: Copy, effects: Sequence[Effect]) -> Match:
         """Return how the effects of an episode fit its allowed ends."""
-        match = Match(differences=self._comparison.differences(copy.length, effects), lengths=(copy.length,))
-        if copy.ending:
-            match = self._with_or_without_last_call(copy, effects, match.differences)
-        differences = self._without_failed_calls(copy, effects, match.differences)
-        if marked := endings.marks(differences, self._standard, self._promises):
-            left = list(endings.unexplained(differences, marked, self._standard, self._promises))
-            explained = [difference for difference in differences if difference not in left]
-            ending = frozenset(map(Effect.without_amounts, marked))
-            return replace(match, differences=left, ending=ending, explained=explained)
-        return replace(match, differences=differences)
-
-    def _with_or_without_last_call(
-        self, copy: Copy, effects: Sequence[Effect], with_last: Sequence[Difference]
-    ) -> Match:
-        step = copy.length - 1
-        without_last = self._comparison.differences(step, effects)
-        ends = {step: without_last}
-        if copy.ending == "unknown" or self._standard.statuses[step] >= HTTPStatus.BAD_REQUEST:
+        with_last = self._comparison.differences(copy.length, effects)
+        if not copy.ending:
+            return self._with_endings(copy, effects, Match(differences=with_last, lengths=(copy.length,)))
+        without_last = self._comparison.differences(copy.length - 1, effects)
+        ends = {copy.length - 1: without_last}
+        if copy.ending == "unknown" or self._standard.statuses[copy.length - 1] >= HTTPStatus.BAD_REQUEST:
             ends[copy.length] = with_last
         if fitting := [length for length, differences in ends.items() if not _wrong(differences)]:
             exact = [length for length in fitting if not ends[length]]
             return Match(differences=ends[(exact or fitting)[0]], lengths=tuple(fitting))
+        # An allowed ending may write what the last call would, as a time-out does before a cancellation.
+        unapplied = self._with_endings(copy, effects, Match(differences=without_last, lengths=tuple(ends)))
+        if unapplied.ending and not _wrong(unapplied.differences):
+            return unapplied
+        return self._with_endings(copy, effects, self._nearest(copy, effects, with_last, without_last))
+
+    def _with_endings(self, copy: Copy, effects: Sequence[Effect], match: Match) -> Match:
+        """Return a match without what the user's endings explain."""
+        differences = self._without_failed_calls(copy, effects, match.differences)
+        if not (marked := endings.marks(differences, self._standard, self._promises)):
+            return replace(match, differences=differences)
+        left = list(endings.unexplained(differences, marked, self._standard, self._promises))
+        explained = [difference for difference in differences if difference not in left]
+        ending = frozenset(map(Effect.without_amounts, marked))
+        return replace(match, differences=left, ending=ending, explained=explained)
+
+    def _nearest(
+        self, copy: Copy, effects: Sequence[Effect], with_last: Sequence[Difference], without_last: Sequence[Difference]
+    ) -> Match:
+        """Return the differences of an episode that fits neither the end with its last call, nor that without."""
+        step = copy.length - 1
         begun = {difference.output for difference in _wrong(without_last) if self._shows(step, difference)}
         if not begun:
             is_hidden = copy.ending == "unknown" and not self._written_by(step)

@@ -6,7 +6,7 @@ the program has a race or draws by chance, so nothing is asserted about it.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from http import HTTPStatus
@@ -39,6 +39,7 @@ class Standard:
     `emptied` are the tables whose rows the program has deleted again. `follows` has, for each call that writes, the
     earlier ones with which it has an id in common. `stored_ids` are the fields of responses whose ids are kept.
     `rolled_back` are the steps that end in ROLLBACK. `ends` are those of other histories, if some were asked for.
+    `key_columns` are those that are the only key of their table, such as `orders.id`.
     `given_numbers` are the whole numbers in the samples, apart from ids. A standard of version 1 has neither these nor
     `unsteady`.
     """
@@ -61,6 +62,7 @@ class Standard:
     rolled_back: list[int] = field(default_factory=list)
     unsteady: list[Effect] | None = None
     given_numbers: list[str] | None = None
+    key_columns: list[str] = field(default_factory=list)
     ends: list[End] = field(default_factory=list)
 
     @property
@@ -263,9 +265,16 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
         follows=reader.renaming.follows(),
         stored_ids=sorted(reader.stored_ids),
         unsteady=sorted(unsteady),
+        key_columns=sorted(_key_columns(moments.whole, reader.promises)),
         given_numbers=_given_numbers(reader.renaming),
         ends=_ends(moments, later, reader.read(moments.withheld, episodes)),
     )
+
+
+def _key_columns(look: Look, promises: Promises) -> Iterator[str]:
+    for table in look:
+        if len(table.key) == 1 and not (table.answers or promises.waives(table.name)):
+            yield f"{table.name}.{table.key[0]}"
 
 
 def _given_numbers(renaming: Renaming) -> list[str]:

@@ -84,7 +84,8 @@ def side_by_side(difference: Difference | SharedDifference) -> list[list[str]]:
         if difference.cls == "duplicate":
             rows.append([difference.output, of_effect(actual), "the same, once more"])
         elif wanted is None and actual is not None and actual.output == LINKS:
-            found = f"a further id in {' and '.join(actual.cells)}, as when a repeated record gets a new one"
+            why = "which no row has" if difference.cls == "phantom" else "as when a repeated record gets a new one"
+            found = f"a further id in {' and '.join(actual.cells)}, {why}"
             rows.append([difference.output, "as many generated ids as in the standard", found])
         else:
             rows.append([difference.output, of_effect(wanted, fields), of_effect(actual, fields)])

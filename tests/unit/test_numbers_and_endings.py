@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import asdict
+from uuid import uuid4
 
 import pytest
 
@@ -354,3 +355,20 @@ def test_a_standard_of_version_1_loses_the_repeats_that_a_longer_beginning_lacks
         return evidence.read(tmp_path, Promises(default=guarantee)).summary.standard.beginnings[1]
 
     assert (first_beginning("at-least-once"), first_beginning("exactly-once")) == ([first], [first, first])
+
+
+@pytest.mark.parametrize(("publishes_first", "verdict_of_retry"), [(True, "invalid"), (False, "valid")])
+def test_a_record_of_a_retried_request_must_name_a_row(tmp_path, publishes_first, verdict_of_retry):
+    def handle(world, request):
+        customer = request.body["customer"]
+        world.sql("INSERT OR IGNORE INTO orders VALUES (?, ?)", str(uuid4()), customer)
+        [order] = world.sql("SELECT id FROM orders WHERE customer = ?", customer).fetchone()
+        if not publishes_first:
+            world.commit()
+        world.produce("placed", order, {"order": order, "customer": customer})
+        world.crash_at("kill")
+        return 201, {"id": order}
+
+    api = Api(tmp_path, "CREATE TABLE orders (id text PRIMARY KEY, customer text UNIQUE)", handle, idempotent=True)
+    api.draft('POST /orders\n\n{"customer": "C-1001"}\n')
+    assert verdict(api, "kill") == verdict_of_retry
