@@ -98,6 +98,9 @@ class Comparison:
             return difference.in_doubt("differs")  # a day or an hour has ended within the episode
         if self._standard.depends_on_batches:
             return difference
+        if fit and self._is_state(output):  # a step between them that moves nothing has done no damage
+            moving = tuple(step for step in fit[1] if amounts.moves(states[step], states[step + 1]).keys() & moved)
+            return replace(difference, happened=fit[0], steps=moving)
         if fit:
             fitted = replace(difference, happened=fit[0], steps=fit[1])
             return fitted if self._records_agree(fitted) else replace(fitted, steps=())
@@ -116,8 +119,6 @@ class Comparison:
 
     def _records_agree(self, fitted: Difference) -> bool:
         """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
-        if self._is_state(fitted.output):
-            return True
         added = (effect for step in fitted.steps for effect in self._standard.added_by(step))
         of_steps = sum(effect.output == fitted.output for effect in added)
         surplus = len(fitted.extra) - len(fitted.missing)

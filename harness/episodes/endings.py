@@ -3,8 +3,9 @@
 [episodes.endings]
 "orders.status" = ["CANCELLED"]
 
-An ending covers the steps with its ids, from the first one that writes its row. It explains no duplicate. Unless
-invariants check the amounts, each must also be one that the standard has or 0, and the same in all such episodes.
+An ending covers the steps with its ids, from the first one that writes its row. It explains no duplicate, and
+no unlisted value of a listed field. Unless invariants check the amounts, each must also be one that the standard has
+or 0, and the same in all such episodes.
 """
 
 from collections import Counter, defaultdict
@@ -41,7 +42,8 @@ def unexplained(
             own == lost or (own.key and own[:2] == lost[:2]) for lost in difference.missing for own in earlier
         )
         is_earlier_loss = difference.cls == "lost" and was_there and not difference.extra
-        if difference.cls == "duplicate" or difference.is_allowed or is_earlier_loss or not difference.is_about(steps):
+        is_beside = difference.cls == "duplicate" or is_earlier_loss or not difference.is_about(steps)
+        if is_beside or difference.is_allowed or _has_unlisted_value(difference, standard, promises):
             yield difference
         elif twice and promises.guarantee(difference.output) != "at-least-once":
             yield Difference(output=difference.output, cls="duplicate", extra=twice).in_doubt("differs")
@@ -60,6 +62,17 @@ def disagreeing(effects: Mapping[int, Sequence[Effect]], standard: Standard) -> 
             if others := sorted(kinds.get(row.without_amounts(), set()).difference(of_episode)):
                 difference = Difference(output=row.output, cls="wrong-aggregate", missing=(others[0],), extra=(row,))
                 yield episode, difference.in_doubt("amounts-of-ending")
+
+
+def _has_unlisted_value(difference: Difference, standard: Standard, promises: Promises) -> bool:
+    """Return whether a row has a new value, and no allowed one, in a field whose endings the user has listed."""
+    for expected, actual in difference.pairs():
+        if expected and actual and not promises.marks_ending(None, actual):
+            cells = ((field_of(path), text) for path, text in actual.cells.items())
+            changed = (name for name, text in cells if text not in standard.values.get((actual.output, name), ()))
+            if any(f"{actual.output}.{name}" in promises.endings for name in changed):
+                return True
+    return False
 
 
 def _has_new_amount(effect: Effect, standard: Standard) -> bool:

@@ -372,3 +372,33 @@ def test_a_record_of_a_retried_request_must_name_a_row(tmp_path, publishes_first
     api = Api(tmp_path, "CREATE TABLE orders (id text PRIMARY KEY, customer text UNIQUE)", handle, idempotent=True)
     api.draft('POST /orders\n\n{"customer": "C-1001"}\n')
     assert verdict(api, "kill") == verdict_of_retry
+
+
+def test_a_step_between_two_repeated_ones_is_not_counted_if_it_moves_nothing(tmp_path):
+    def handle(world, event):
+        world.sql("INSERT OR IGNORE INTO articles VALUES (?, '', 0)", event["id"])
+        if event["kind"] == "view":
+            world.sql("UPDATE articles SET seconds = seconds + ? WHERE id = ?", event["seconds"], event["id"])
+        else:
+            world.sql("UPDATE articles SET title = 'edited' WHERE id = ?", event["id"])
+
+    service = Service(tmp_path, "CREATE TABLE articles (id text PRIMARY KEY, title, seconds int)", per_record(handle))
+    events = [{"kind": "view", "seconds": 120}, {"kind": "edit"}, {"kind": "view", "seconds": 45}]
+    service.draft({"events": [{"key": "A-1001", "value": {"id": "A-1001", **event}} for event in events]})
+    damages = service.run(redelivers).damages
+    assert {found.steps for copy, found in damages if copy.length == 3 and copy.mode == "burst"} == {(0, 2)}
+
+
+def test_the_ending_of_a_payment_explains_no_order_that_is_stuck(tmp_path, monkeypatch):
+    def handle(world, order):
+        is_refused = world.memory.get("refused")
+        status = "PENDING" if world.memory.get("stuck") else "CANCELLED" if is_refused else "DONE"
+        world.sql("INSERT INTO orders VALUES (?, ?)", order["id"], status)
+        world.sql("INSERT INTO payments VALUES (?, ?)", order["id"], "REFUSED" if is_refused else "TAKEN")
+
+    schema = "CREATE TABLE orders (id text PRIMARY KEY, status); CREATE TABLE payments (id text PRIMARY KEY, status)"
+    service = Service(tmp_path, schema, per_record(handle))
+    service.draft(life("order"))
+    change_promises(monkeypatch, endings={"orders.status": ["CANCELLED"], "payments.status": ["REFUSED"]})
+    assert verdict(service, during("refused")) == "valid"
+    assert verdict(service, during("refused", during("stuck"))) == "unknown"

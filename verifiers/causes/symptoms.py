@@ -242,7 +242,7 @@ def of_ranges(facts: Facts, log: RequestEffects, sink: Sink, ranges: Sequence[In
         every = np.sort(placed.filter(pc.field("partition") == index)["offset"].to_numpy())
         below = max(every[every < each.first].tolist(), default=-1)
         above = min(every[every > each.last].tolist(), default=math.inf)
-        inside = every[(each.first <= every) & (every <= each.last)].tolist()
+        inside = np.setdiff1d(every[(each.first <= every) & (every <= each.last)], np.array(each.gaps, int)).tolist()
         if each.happened == "repeated":
             yield Surplus(partition=index, copies=(), offsets=inside, sink=sink, below=below, above=above)
             continue
