@@ -26,10 +26,10 @@ class Batches:
     def unsent(self, step: int, effects: Sequence[Effect]) -> list[Effect]:
         """Return the records of a call that an episode lacks on a topic which has others of them."""
         own = Counter(self._standard.added_by(step))
-        begun = {effect.output for effect in own if effect in effects}.difference(self._promises.downstream)
-        return [
-            effect for effect in own - Counter(effects) if effect.output in begun and self._may_repeat(effect.output)
-        ]
+        actual = Counter(effects)
+        sent = own & (actual - Counter(self._standard.beginnings[step]))
+        begun = {effect.output for effect in sent}.difference(self._promises.downstream)
+        return [effect for effect in own - sent if effect.output in begun and self._may_repeat(effect.output)]
 
     def without(self, step: int, unsent: Sequence[Effect], differences: Sequence[Difference]) -> Iterator[Difference]:
         """Yield what is left of an episode's differences if a call has not sent some records."""

@@ -138,7 +138,7 @@ def _matches(
         own = effects.of_episodes.get(copy.episode, ())
         match = matcher.match(copy, own)
         if copy.ending or copy.retried:
-            hidden = unseen.differences(copy, own, lengths=match.lengths)
+            hidden = unseen.differences(copy, own, match)
             match = replace(match, differences=[*match.differences, *hidden])
         yield copy.episode, match
 

@@ -5,6 +5,7 @@ a retry may have taken effect again                only the id in its response l
 a retry was refused                                although the call has had no effect
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from http import HTTPStatus
 
@@ -12,6 +13,7 @@ from onceproof.harness.episodes import histories
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.effect import REPEATED, SAMPLE, STATUS, UNSTORED_ID, Effect, field_of, serialize
+from onceproof.harness.episodes.match import Match
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -24,8 +26,8 @@ class UnseenCalls:
         self._promises = promises
         self._tables = tables
 
-    def differences(self, copy: Copy, effects: Sequence[Effect], *, lengths: Collection[int]) -> Iterator[Difference]:
-        """Yield those of an episode of which so many steps may have taken effect."""
+    def differences(self, copy: Copy, effects: Sequence[Effect], match: Match) -> Iterator[Difference]:
+        """Yield those of an episode beside its match."""
         last = copy.length - 1
         if copy.ending:
             yield from self._forgotten(copy)
@@ -33,9 +35,11 @@ class UnseenCalls:
             return
         yield from self._repeated(copy, effects)
         is_refused = copy.ending and HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR
-        if is_refused and copy.length not in lengths:
-            for undone in self._changes(last)[:1]:
-                yield Difference(output=undone.output, cls="lost", missing=(undone,)).in_doubt("retry-refused")
+        is_explained = copy.length in match.lengths and match.differences
+        added = Counter(self._changes(last)) & Counter(self._standard.added_by(last))
+        undone = added - (Counter(effects) - Counter(self._standard.beginnings[last]))
+        for effect in list(undone)[:1] if is_refused and not is_explained else ():
+            yield Difference(output=effect.output, cls="lost", missing=(effect,)).in_doubt("retry-refused")
 
     def _forgotten(self, copy: Copy) -> Iterator[Difference]:
         """Without an earlier call, the last one may get another response than it has, which rules that out."""

@@ -141,7 +141,7 @@ def test_a_reported_failure_does_not_excuse_an_earlier_loss(tmp_path, schema):
 
     api = drafted(tmp_path, handle, ORDER, ORDER.replace("orders", "payments"), schema=schema)
     add_to_description(api, '[episodes.endings]\n"api POST /payments.body.ok" = ["false"]')
-    assert ("orders", "other-response") in api.findings("broker-down")
+    assert ("orders", "lost") in api.findings("broker-down")
 
 
 def test_a_reported_failure_does_not_excuse_a_dual_write(tmp_path):
@@ -154,7 +154,7 @@ def test_a_reported_failure_does_not_excuse_a_dual_write(tmp_path):
 
     api = drafted(tmp_path, handle, ORDER)
     add_to_description(api, '[episodes.endings]\n"api POST /orders.body.ok" = ["false"]')
-    assert api.verdict("send-fails") == "unknown"
+    assert api.findings("send-fails") == {("placed", "lost")}
 
 
 def test_a_row_that_the_missing_record_would_delete_is_no_finding(tmp_path):
