@@ -124,9 +124,10 @@ class Masking:
         if not token.isdecimal() or int(token) not in self.tokens:
             return ""
         episode, original = self._renaming.origin(int(token))
-        whole = _plain(head + original)
-        if head.strip("0") and whole not in self._renamed and whole not in self._given:
-            return ""
+        if head.strip("0"):
+            whole = _plain(head + original)
+            if whole not in self._renamed and whole not in self._given:
+                return ""
         traces.episodes.add(episode)
         return f"{head}{OPENS}{original}{CLOSES}"
 

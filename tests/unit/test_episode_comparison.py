@@ -71,6 +71,15 @@ def test_a_right_run_has_no_suspect_also_without_shortcuts_and_is_compared_once(
     assert compare(tmp_path / "final") is compared
 
 
+@pytest.mark.parametrize("compare", ["groups"], indirect=True)
+def test_ids_are_followed_also_if_the_standard_has_none(compare, tmp_path, monkeypatch):
+    monkeypatch.setattr(episode_comparison._Job, "_expects_ids", False)
+    shop = Shop(6)
+    shop.send_load(30)
+    shop.store(tmp_path / "run")
+    assert compare(tmp_path / "run") == in_memory(shop)
+
+
 def test_the_masked_effects_of_an_earlier_release_have_the_same_suspects_and_places(compare, tmp_path):
     shop = Shop(4)
     shop.send_load(100)

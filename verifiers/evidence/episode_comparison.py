@@ -27,6 +27,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.base.errors import BadInput, in_a_line
 from onceproof.harness.episodes import copy_table, evidence
 from onceproof.harness.episodes.copy_table import CopyTable
+from onceproof.harness.episodes.effect import GENERATED_ID
 from onceproof.harness.episodes.evidence import Evidence
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.suspects import Comparison
@@ -126,18 +127,33 @@ class _Job:
 
     def in_groups(self) -> Iterator[bytes]:
         outputs = self._read(evidence.OUTPUTS_FILE, EPISODE_OUTPUTS.spark)
-        items = mapped(outputs, self.tasks.mask, ITEMS).persist(StorageLevel.DISK_ONLY)
+        items = mapped(outputs, self.tasks.mask, ITEMS)
+        if not self._expects_ids:  # speed: without ids, each home is a group, and the items need not be kept
+            every = self._with_copies(self._without_replaced(items))
+            results = list(self._compare(every.withColumn("group", F.col("home")), self.tasks.compare_without_ids))
+            if episode_tasks.HAS_IDS not in results:
+                yield from results
+                return
+        items = items.persist(StorageLevel.DISK_ONLY)
         try:
             in_force = self._without_replaced(items)
-            copies = self._lengths().selectExpr(
-                "episode AS home", f"{COPY} AS output", "0L AS position", "bigint(length) AS owner"
-            )
-            every = in_force.unionByName(copies, allowMissingColumns=True)
-            grouped = _with_groups(every, self._divided(_leading_ids(in_force), "id"))
-            ordered = self._divided(grouped, "group").sortWithinPartitions("group", "output", "position")
-            yield from _results(ordered, self.tasks.compare)
+            grouped = _with_groups(self._with_copies(in_force), self._divided(_leading_ids(in_force), "id"))
+            yield from self._compare(grouped, self.tasks.compare)
         finally:
             items.unpersist()
+
+    @property
+    def _expects_ids(self) -> bool:
+        standard = self.tasks.evidence.summary.standard
+        shared = (effect for effect, _ in standard.shared_after)
+        return any(GENERATED_ID in effect.content for effect in (*standard.known, *shared))
+
+    def _with_copies(self, items: DataFrame) -> DataFrame:
+        columns = ("episode AS home", f"{COPY} AS output", "0L AS position", "bigint(length) AS owner")
+        return items.unionByName(self._lengths().selectExpr(*columns), allowMissingColumns=True)
+
+    def _compare(self, grouped: DataFrame, task: Task) -> Iterator[bytes]:
+        return _results(self._divided(grouped, "group").sortWithinPartitions("group", "output", "position"), task)
 
     def of_masked(self) -> Iterator[bytes]:
         effects = self._read(evidence.EFFECTS_FILE, EPISODE_EFFECTS.spark)

@@ -50,6 +50,7 @@ ITEMS = pa.schema(
     ]
 )
 RESULT = pa.schema([("result", pa.binary())])
+HAS_IDS = b"has ids"
 RELEASE = pa.schema([("release", pa.string())])
 Batches = Iterator[pa.RecordBatch]
 
@@ -76,6 +77,16 @@ class Tasks:
     def compare(self, batches: Batches) -> Batches:
         """Yield the `RESULT` of `ITEMS` that are sorted by their `group`, output and position."""
         for groups in _whole_groups(batches, "group"):
+            with collector_paused():
+                result = self._compare_items(groups)
+            yield _packed(result)
+
+    def compare_without_ids(self, batches: Batches) -> Batches:
+        """Yield the same of items whose group is their home, or `HAS_IDS` where that is not enough."""
+        for groups in _whole_groups(batches, "group"):
+            if groups["ids"].null_count < len(groups):
+                yield pa.record_batch({"result": [HAS_IDS]})
+                continue
             with collector_paused():
                 result = self._compare_items(groups)
             yield _packed(result)
