@@ -52,6 +52,13 @@ def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tup
     return next(iter(fits.items()), ("repeated", in_part) if in_part else None)
 
 
+def steps_alike(steps: Sequence[int], states: Sequence[Sequence[Effect]]) -> tuple[int, ...]:
+    """Return the other steps that move the amounts just as these consecutive ones do, as each step of a count does."""
+    of_steps = moves(states[steps[0]], states[steps[-1] + 1]) if steps else {}
+    alike = {step for span, moved in _spans(states) if len(span) == len(steps) and moved == of_steps for step in span}
+    return tuple(sorted(alike.difference(steps)))
+
+
 def have_only_risen(difference: Difference) -> bool:
     """Return whether effects differ only in numbers that are higher, as a count of attempts does."""
     expected, actual = (

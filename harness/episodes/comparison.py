@@ -100,7 +100,7 @@ class Comparison:
             return difference
         if fit and self._is_state(output):  # a step between them that moves nothing has done no damage
             moving = tuple(step for step in fit[1] if amounts.moves(states[step], states[step + 1]).keys() & moved)
-            return replace(difference, happened=fit[0], steps=moving)
+            return replace(difference, happened=fit[0], steps=moving, steps_alike=amounts.steps_alike(fit[1], states))
         if fit:
             fitted = replace(difference, happened=fit[0], steps=fit[1])
             return fitted if self._records_agree(fitted) else replace(fitted, steps=())

@@ -67,7 +67,8 @@ class Doubted:
 class Difference(Doubted):
     """The effects that an output lacks, and those that it has instead.
 
-    If the standard gives them when some `steps` are dropped or repeated, `happened` says which.
+    If the standard gives them when some `steps` are dropped or repeated, `happened` says which. The
+    `steps_alike` would give them as well.
     """
 
     output: str
@@ -76,6 +77,7 @@ class Difference(Doubted):
     extra: tuple[Effect, ...] = ()
     happened: Happened = ""
     steps: tuple[int, ...] = ()
+    steps_alike: tuple[int, ...] = ()
 
     def pairs(self) -> list[tuple[Effect | None, Effect | None]]:
         """Return each missing effect beside the extra one that is most like it."""

@@ -81,7 +81,7 @@ class InputRange:
     - `inputs`: the number of these inputs.
     - `fault`: the fault that is nearest to them; empty if the run had none.
     - `ambiguous`: whether other inputs give the same rows, as in a count. These are then the nearest to a fault or a
-      restart.
+      restart, or the first such steps of their episodes.
     - `gaps`: the offsets between the first and the last that are not among these inputs, if they are known.
     """
 

@@ -387,6 +387,28 @@ def test_a_step_between_two_repeated_ones_is_not_counted_if_it_moves_nothing(tmp
     service.draft({"events": [{"key": "A-1001", "value": {"id": "A-1001", **event}} for event in events]})
     damages = service.run(redelivers).damages
     assert {found.steps for copy, found in damages if copy.length == 3 and copy.mode == "burst"} == {(0, 2)}
+    assert not any(found.steps_alike for _, found in damages)
+
+
+def test_a_count_does_not_tell_which_of_its_steps_was_repeated(tmp_path):
+    def handle(world, event):
+        world.sql("INSERT OR IGNORE INTO articles VALUES (?, 0, 0)", event["id"])
+        column = "likes" if event["kind"] == "like" else "views"
+        for _ in range(2 if event["kind"] == world.memory.get("repeated") else 1):
+            world.sql(f"UPDATE articles SET {column} = {column} + 2 WHERE id = ?", event["id"])
+
+    def steps_named(kind):
+        def repeats(world, batch):
+            world.memory["repeated"] = kind
+            world.deliver(batch)
+            del world.memory["repeated"]
+
+        return {(found.steps, found.steps_alike) for copy, found in service.run(repeats).damages if copy.length == 3}
+
+    service = Service(tmp_path, "CREATE TABLE articles (id text PRIMARY KEY, views int, likes int)", per_record(handle))
+    service.draft(life("view", "like", "view-again"))
+    assert steps_named("view-again") == {((0,), (2,))}
+    assert steps_named("like") == {((1,), ())}
 
 
 def test_the_ending_of_a_payment_explains_no_order_that_is_stuck(tmp_path, monkeypatch):

@@ -70,6 +70,12 @@ def _of_totals(tables: Tables, differences: Sequence[SharedDifference]) -> Findi
     )
 
 
+def _note_on_step(step: int, difference: Difference) -> str:
+    if not difference.happened or step not in (*difference.steps, *difference.steps_alike):
+        return ""
+    return f"perhaps {difference.happened}" if difference.steps_alike else f"as if {difference.happened}"
+
+
 class _Teller:
     def __init__(self, tables: Tables, episodes: StoredEpisodes, damages: Sequence[Damage]) -> None:
         self._tables = tables
@@ -150,7 +156,7 @@ class _Teller:
             str(step + 1),
             self._samples[step],
             place,
-            f"as if {difference.happened}" if difference.happened and step in difference.steps else "",
+            _note_on_step(step, difference),
         ]
 
     def _how(self, copy: Copy, index: int) -> str:
@@ -180,6 +186,7 @@ class _Teller:
             for _, index, offset in (self._inputs[copy.episode, step] for step in difference.steps)
             if offset is not None
         }
+        is_ambiguous = any(difference.steps_alike for _, difference in damages if difference.happened == happened)
         runs: list[list[tuple[int, int, float]]] = []
         for index, offset, began in sorted(places):
             if not runs or runs[-1][-1][0] != index or offset - runs[-1][-1][1] > 2 * len(self._samples):
@@ -197,6 +204,7 @@ class _Teller:
                 last=run[-1][1],
                 inputs=len(run),
                 fault=begun[-1][0] if begun else "",
+                ambiguous=is_ambiguous,
                 gaps=sorted(set(range(run[0][1], run[-1][1])).difference(offset for _, offset, _ in run)),
             )
 
