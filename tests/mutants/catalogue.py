@@ -23,6 +23,8 @@ TWICE, BANK, CHAIN = "twice", "bank", "chain"
 APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "app-each", "app-by-key"
 SHARE = "share"  # of `share_member.py`
 EPISODES = "episodes"  # of `shop.py`
+REQUESTS, OVERTAKING, MEMBERS = "requests", "overtaking", "members"  # of `programs/`
+WITH_EPISODES = (EPISODES, REQUESTS, OVERTAKING, MEMBERS)
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -42,7 +44,7 @@ class Mutant:
     it is not the one that was recorded; `model`: the same of an application's table `[model]`; `described`: other keys
     of its description, where None takes one out; `alone`: no other can be in its folder, since what happened is a fact
     of the whole folder, or since its keys are made of partition and number, as the bank's; `unknown`: a part of the
-    reason for which nothing is asserted."""
+    reason for which nothing is asserted; `needs_spark`: it has episodes, but only a check on Spark can judge it."""
 
     name: str
     run: str
@@ -54,6 +56,7 @@ class Mutant:
     described: Row | None = None
     alone: bool = False
     unknown: str = ""
+    needs_spark: bool = False
 
     @property
     def harmless(self) -> bool:
@@ -123,6 +126,7 @@ def mutant(
     described: Row | None = None,
     alone: bool = False,
     unknown: str = "",
+    needs_spark: bool = False,
     prefix: str = "",
 ) -> Callable[[Callable[[RunData], Expected]], Callable[[RunData], Expected]]:
     """Put a function into the catalogue; its docstring says what happened. `prefix` is put before its name."""
@@ -140,8 +144,9 @@ def mutant(
             pipeline=pipeline,
             model=model,
             described=described,
-            alone=alone or run in (BANK, EPISODES),
+            alone=alone or run in (BANK, *WITH_EPISODES),
             unknown=unknown,
+            needs_spark=needs_spark,
         )
         return change
 

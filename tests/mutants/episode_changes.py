@@ -72,6 +72,16 @@ def lose_record(data: EpisodeData, item: str, episode: int = BURST) -> Expected:
     return found("lost", "output", episode)
 
 
+def lose_row(data: EpisodeData, table: str, text: str, episode: int = BURST) -> Expected:
+    data.effects.remove(effect(data, table, text, episode))
+    return found("lost", table, episode)
+
+
+def hold_in_outbox(data: EpisodeData, item: str) -> None:
+    lose_record(data, item)
+    set_cells(effect(data, "outbox", item), {"sent": "0"})
+
+
 def leave_receipt_in_outbox(data: EpisodeData, episode: int = BURST) -> None:
     effect(data, LINKS, "output", episode)["content"] = json.dumps({"outbox.receipt": "outbox"})
 
@@ -132,6 +142,15 @@ def end_calmly(run: RunData, episodes: int) -> None:
     for nth, copy in enumerate(copies, episodes - len(copies)):
         copy["began"] = over + (nth + 0.5) / 1000
         copy["ended"] = copy["began"] + 0.0001
+
+
+def cut_wait_short(run: RunData, *, rested_s: float) -> None:
+    """Let the last wait end when the outputs have not changed for so long."""
+    add_event(run, "noted", fault="", what="wait-cut-short", data={"rested_s": rested_s})
+
+
+def add_event(run: RunData, kind: str, **fields: object) -> None:
+    run.events.append({"at": run.events[-1]["at"], "source": "nemesis", "event": kind, **fields})
 
 
 def of_load(run: RunData) -> int:

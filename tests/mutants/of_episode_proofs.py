@@ -107,11 +107,24 @@ def control_with_other_effects(run: RunData) -> Expected:
 
 @of_episodes(unknown=_DIFFER_ANYWAY)
 def control_with_another_step(run: RunData) -> Expected:
-    """Nothing is asserted: the control run agrees with its own standard, which does not move the revenue."""
-    never_write(run.episodes)
+    """Nothing is asserted: the revenue is wrong, and the standard of the control run does not move it."""
     never_write(add_control(run), "revenue")
-    set_total(run.episodes, 100)
+    move_revenue(run.episodes, -250)
     return {}
+
+
+@of_episodes()
+def control_with_another_step_elsewhere(run: RunData) -> Expected:
+    """A total lacks an order, and the standard of the control run differs only in the revenue."""
+    never_write(add_control(run), "revenue")
+    return set_total(run.episodes, 100)
+
+
+@of_episodes()
+def control_differs_elsewhere(run: RunData) -> Expected:
+    """A record is missing, and the control run has only a wrong total."""
+    set_total(add_control(run), 100, PACED)
+    return lose_record(run.episodes, "oil")
 
 
 @of_episodes()
@@ -128,6 +141,13 @@ def standard_has_moved(run: RunData) -> Expected:
     set_total(run.episodes, 600)
     set_total(run.episodes, 600, STANDARD)
     return {}
+
+
+@of_episodes()
+def standard_has_moved_elsewhere(run: RunData) -> Expected:
+    """A total is exactly what a repeat gives, and the standard episode differs only on the topic."""
+    lose_record(run.episodes, "oil", STANDARD)
+    return set_total(run.episodes, 600)
 
 
 @of_episodes(unknown=_DIFFER_ANYWAY)
@@ -242,21 +262,21 @@ def repeat_at_most_once(run: RunData) -> Expected:
 # Standards that prove nothing
 
 
-@of_episodes(unknown="before the effects of the samples were measured")
+@of_episodes(unknown="before the effects of the samples were measured", needs_spark=True)
 def standard_not_measured(run: RunData) -> Expected:
     """Nothing is asserted: the run has stored no episodes."""
     run.episodes = None
     return {}
 
 
-@of_episodes(unknown="has no effect that this run can compare")
+@of_episodes(unknown="has no effect that this run can compare", needs_spark=True)
 def standard_without_effects(run: RunData) -> Expected:
     """Nothing is asserted: all episodes agree, since none has an effect."""
     never_write(run.episodes, "output", "totals", "outbox", "revenue")
     return {}
 
 
-@of_episodes(unknown="the samples have no effect in output")
+@of_episodes(unknown="the samples have no effect in output", needs_spark=True)
 def output_unreached(run: RunData) -> Expected:
     """Nothing is asserted: no episode has a record on the described topic."""
     never_write(run.episodes, "output")
@@ -270,7 +290,7 @@ def only_a_shared_total(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown="sample 3 caused nothing")
+@of_episodes(unknown="sample 3 caused nothing", needs_spark=True)
 def sample_without_effect(run: RunData) -> Expected:
     """Nothing is asserted: the third sample causes nothing."""
     never_write(run.episodes, "revenue")

@@ -20,10 +20,12 @@ from tests.mutants.episode_changes import (
     delay_record,
     effect,
     found,
+    hold_in_outbox,
     last_copy,
     leave_last_uncommitted,
     leave_receipt_in_outbox,
     lose_record,
+    lose_row,
     move_revenue,
     remove_repeats,
     repeat_record,
@@ -33,10 +35,10 @@ from tests.mutants.episode_changes import (
 from tests.rundata import RunData
 
 TOPIC_EXACTLY_ONCE = {"outputs": {"output": {"guarantee": "exactly-once"}}}
-_MAY_COME = "may still hold the work"
-_ENDS_OTHERWISE = "the samples never end so"
+MAY_COME = "may still hold the work"
+ENDS_OTHERWISE = "the samples never end so"
 _MAY_BE_INTENDED = "a correct program may do that"
-_UNPROCESSED = "has not committed all steps"
+UNPROCESSED = "has not committed all steps"
 of_episodes = partial(mutant, EPISODES, prefix="episodes-")
 
 
@@ -69,8 +71,7 @@ def record_of_another_episode(run: RunData) -> Expected:
 def row_lost(run: RunData) -> Expected:
     """A customer has no total."""
     add_control(run)
-    run.episodes.effects.remove(effect(run.episodes, "totals", "700"))
-    return found("lost", "totals")
+    return lose_row(run.episodes, "totals", "700")
 
 
 @of_episodes()
@@ -159,7 +160,7 @@ def earlier_record_repeated(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes()
+@of_episodes(needs_spark=True)
 def bait_read(run: RunData) -> Expected:
     """An aborted order has a total."""
     run.episodes.effects.append({**effect(run.episodes, "totals", "700"), "episode": BAIT})
@@ -183,16 +184,15 @@ def shared_total_too_low(run: RunData) -> Expected:
 # The doubts
 
 
-@of_episodes(unknown=_MAY_COME)
+@of_episodes(unknown=MAY_COME)
 def waits_in_the_outbox(run: RunData) -> Expected:
     """Nothing is asserted: a record is missing, and its row is not marked as sent."""
     add_control(run)
-    lose_record(run.episodes, "oil")
-    set_cells(effect(run.episodes, "outbox", "oil"), {"sent": "0"})
+    hold_in_outbox(run.episodes, "oil")
     return {}
 
 
-@of_episodes(unknown=_MAY_COME)
+@of_episodes(unknown=MAY_COME)
 def last_record_missing(run: RunData) -> Expected:
     """Nothing is asserted: a stored episode lacks its last record, and the program has finished no later one."""
     add_control(run)
@@ -200,7 +200,7 @@ def last_record_missing(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown=_ENDS_OTHERWISE)
+@of_episodes(unknown=ENDS_OTHERWISE)
 def flag_differs(run: RunData) -> Expected:
     """Nothing is asserted: only the flag of a row differs."""
     add_control(run)
@@ -216,7 +216,7 @@ def duplicate_beside_a_flag(run: RunData) -> Expected:
     return repeat_record(run.episodes, "oil")
 
 
-@of_episodes(unknown=_ENDS_OTHERWISE)
+@of_episodes(unknown=ENDS_OTHERWISE)
 def dead_letter(run: RunData) -> Expected:
     """Nothing is asserted: a record is on a topic that the samples do not reach."""
     add_control(run)
@@ -224,7 +224,7 @@ def dead_letter(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown=_ENDS_OTHERWISE)
+@of_episodes(unknown=ENDS_OTHERWISE)
 def restarts_counted(run: RunData) -> Expected:
     """Nothing is asserted: there is a shared row that no episode moves."""
     add_control(run)
@@ -268,7 +268,7 @@ def shared_total_without_order(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown=_UNPROCESSED)
+@of_episodes(unknown=UNPROCESSED)
 def step_unprocessed(run: RunData) -> Expected:
     """Nothing is asserted: a total and the revenue lack an order whose offset is not committed."""
     add_control(run)
@@ -278,7 +278,7 @@ def step_unprocessed(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown=_UNPROCESSED)
+@of_episodes(unknown=UNPROCESSED)
 def step_never_arrived(run: RunData) -> Expected:
     """Nothing is asserted: a record is missing whose input was never acknowledged, and the input topic was not read."""
     add_control(run)

@@ -21,6 +21,8 @@ from tests.mutants import (
     of_coordinators,
     of_effects,
     of_episode_proofs,
+    of_episode_scopes,
+    of_episode_waits,
     of_episodes,
     of_histories,
     of_ids,
@@ -85,6 +87,8 @@ MODULES = (
     of_shares,
     of_effects,
     of_episode_proofs,
+    of_episode_scopes,
+    of_episode_waits,
     of_episodes,
 )
 _NUMBER = re.compile(r"\d+")

@@ -1,45 +1,50 @@
-"""How the effects of one episode differ from the standard's. An effect is its output, its key and its content."""
+"""How the effects of one episode differ from those of the standard's first steps, output by output."""
 
-import json
 import re
-from collections import Counter
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 from decimal import Decimal
-from itertools import combinations
+from itertools import combinations, product
 
-Effect = tuple[str, str, str]
-LINKS = ""  # the output of an effect that says in which fields a generated id occurs
-SHARED = -1  # the episode of an effect that belongs to none
+from tests.oracle.episode_standard import LINKS, SHARED, Effect, Standard, amounts, cells, on, without, words
+
+_ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
+_REPEATS_MAX = 4
 
 
 @dataclass
 class Difference:
-    """`as_if` is "repeated" or "dropped" if that, of some steps, gives it. `doubt` is why nothing is asserted."""
+    """`as_if` is "repeated" or "dropped" if that, of some steps, gives it. With `doubts`, nothing is asserted."""
 
     output: str
     cls: str
     as_if: str = ""
-    doubt: str = ""
+    missing: list[Effect] = field(default_factory=list)
+    extra: list[Effect] = field(default_factory=list)
+    steps: set[int] = field(default_factory=set)
+    doubts: set[str] = field(default_factory=set)
     episode: int = SHARED
 
+    def is_allowed_by(self, guarantee: str) -> bool:
+        return self.as_if == _ALLOWS.get(guarantee)
 
-def cells(effect: Effect) -> dict[str, str]:
-    return dict(json.loads(effect[2]))
-
-
-def amounts(effect: Effect) -> dict[str, Decimal]:
-    key = json.loads(effect[1] or "{}")
-    numbers = {name: text for name, text in cells(effect).items() if re.fullmatch(r"-?\d+(\.\d+)?", text)}
-    return {name: Decimal(text) for name, text in numbers.items() if name not in key}
-
-
-def words(effect: Effect) -> frozenset[tuple[str, str]]:
-    return frozenset((name, text) for name, text in cells(effect).items() if name not in amounts(effect))
+    @property
+    def fields(self) -> set[str]:
+        """Those that differ in a single row or record."""
+        if len(self.missing) != 1 or len(self.extra) != 1:
+            return set()
+        return {name for name, _ in cells(self.missing[0]).items() ^ cells(self.extra[0]).items()}
 
 
-def on(output: str, effects: Iterable[Effect]) -> list[Effect]:
-    return [effect for effect in effects if effect[0] == output]
+def of_episode(standard: Standard, length: int, actual: list[Effect]) -> list[Difference]:
+    """The differences from an episode of so many steps, without those that a guarantee allows."""
+    wanted = standard.beginnings[length]
+    found: list[Difference] = []
+    for name in {effect[0] for effect in wanted + actual} - {LINKS}:
+        found += _Output(name, standard, length).differences(on(name, actual))
+    if all(difference.cls == "duplicate" for difference in found):
+        found += _of_generated_ids(wanted, actual)
+    return [difference for difference in found if not difference.is_allowed_by(standard.guarantee(difference.output))]
 
 
 def _moved(before: list[Effect], after: list[Effect]) -> dict[tuple[str, str], Decimal]:
@@ -51,50 +56,81 @@ def _moved(before: list[Effect], after: list[Effect]) -> dict[tuple[str, str], D
     return {place: move for place, move in moves.items() if move}
 
 
-class Output:
-    """`beginnings` has the standard's effects on one output after no step, after one, and so on."""
+class _Output:
+    """`_states` has the standard's effects on one output after no step, after one, and so on."""
 
-    def __init__(self, name: str, beginnings: list[list[Effect]], *, is_table: bool, is_ordered: bool) -> None:
-        self.name = name
-        self.beginnings = [on(name, effects) for effects in beginnings]
-        self.known = {effect for effects in self.beginnings for effect in effects}
-        self.is_table = is_table
-        self.is_ordered = is_ordered and not is_table
+    def __init__(self, name: str, standard: Standard, length: int) -> None:
+        self._name = name
+        self._standard = standard
+        self._length = length
+        self._states = [on(name, effects) for effects in standard.beginnings]
+        self._known = {effect for effects in self._states for effect in effects}
+        self._wanted = self._states[length]
+        self._is_table = name in standard.tables
 
-    def differences(self, length: int, actual: list[Effect]) -> Iterator[Difference]:
-        wanted = self.beginnings[length]
-        missing = list(Counter(wanted) - Counter(actual))
-        extra = list(Counter(actual) - Counter(wanted))
-        if strange := [effect for effect in extra if effect not in wanted]:
-            yield self._changed(length, actual, missing, strange)
+    def differences(self, actual: list[Effect]) -> Iterator[Difference]:
+        missing = without(self._wanted, actual)
+        extra = without(actual, self._wanted)
+        if self._name in self._standard.responses:  # a response is compared only if it came
+            yield from (self._other_response(response) for response in extra if response not in self._wanted)
             return
-        if missing:
-            yield Difference(self.name, "lost", as_if="dropped")
+        if strange := [effect for effect in extra if effect not in self._wanted]:
+            yield self._changed(actual, missing, strange)
+            return
+        for effect in missing:
+            yield Difference(self._name, "lost", as_if="dropped", missing=[effect], steps=self._steps_of([effect]))
         if extra:
-            yield Difference(self.name, "duplicate", as_if="repeated")
-        if self.is_ordered and _by_key(actual, among=wanted) != _by_key(wanted, among=actual):
-            yield Difference(self.name, "reordered")
+            yield Difference(self._name, "duplicate", as_if="repeated", extra=extra, steps=self._steps_of(extra))
+        order = self._standard.scenario["outputs"].get(self._name.partition(" ")[0], {}).get("order")
+        is_ordered = order != "none" and not self._is_table
+        if is_ordered and _by_key(actual, among=self._wanted) != _by_key(self._wanted, among=actual):
+            yield Difference(self._name, "reordered", steps=set(range(self._length)))
 
-    def _changed(self, length: int, actual: list[Effect], missing: list[Effect], strange: list[Effect]) -> Difference:
-        shapes = set(map(words, self.known))
+    def _steps_of(self, effects: list[Effect]) -> set[int]:
+        return {self._standard.step_of(effect, self._length) for effect in effects}
+
+    def _other_response(self, response: Effect) -> Difference:
+        usual = [effect for effect in self._wanted if effect[1] == response[1]]
+        steps = self._steps_of(usual)
+        return Difference(self._name, "corrupted", missing=usual, extra=[response], steps=steps)
+
+    def _changed(self, actual: list[Effect], missing: list[Effect], strange: list[Effect]) -> Difference:
+        shapes = set(map(words, self._known))
         cls = "wrong-aggregate" if all(words(effect) in shapes for effect in strange) else "corrupted"
-        has_unknown_state = self.is_table and cls == "corrupted"
-        if not self.known or has_unknown_state or all(self._has_other_flag(effect, missing) for effect in strange):
-            return Difference(self.name, cls, doubt="ends-otherwise")
-        wanted = self.beginnings[length]
-        spans = [_moved(*ends) for ends in combinations(self.beginnings[: length + 1], 2)]
-        if cls == "wrong-aggregate" and _moved(wanted, actual) in spans:
-            return Difference(self.name, cls, as_if="repeated")
-        if cls == "wrong-aggregate" and _moved(actual, wanted) in spans:
-            return Difference(self.name, cls, as_if="dropped")
-        return Difference(self.name, cls)
+        steps = self._steps_of(missing) or set(range(self._length))
+        found = Difference(self._name, cls, missing=missing, extra=strange, steps=steps)
+        has_unknown_state = self._is_table and cls == "corrupted"
+        if not self._known or has_unknown_state or all(self._has_other_flag(effect, missing) for effect in strange):
+            found.doubts.add("ends-otherwise")
+        elif cls == "wrong-aggregate":
+            found.as_if = "dropped" if self._known.issuperset(strange) else self._as_if(actual)
+            if not found.as_if and self._standard.guarantee(self._name) in _ALLOWS:
+                found.doubts.add("guarantee")
+        return found
+
+    def _as_if(self, actual: list[Effect]) -> str:
+        states = self._states[: self._length + 1]
+        spans = [_moved(*ends) for ends in combinations(states, 2)]
+        if _moved(self._wanted, actual) in spans or self._may_be_several_repeats(states, actual):
+            return "repeated"
+        return "dropped" if _moved(actual, self._wanted) in spans else ""
+
+    def _may_be_several_repeats(self, states: list[list[Effect]], actual: list[Effect]) -> bool:
+        if self._standard.guarantee(self._name) != "at-least-once":
+            return False
+        for repeats in product(range(_REPEATS_MAX), repeat=self._length):
+            before = [effect for step, count in enumerate(repeats) for effect in states[step] * count]
+            after = [effect for step, count in enumerate(repeats) for effect in states[step + 1] * count]
+            if any(repeats) and _moved(before, after) == _moved(self._wanted, actual):
+                return True
+        return False
 
     def _has_other_flag(self, effect: Effect, missing: list[Effect]) -> bool:
         changes = (cells(effect).items() ^ cells(other).items() for other in missing)
         return any(all(self._is_flag(name) for name, _ in change) for change in changes)
 
     def _is_flag(self, name: str) -> bool:
-        texts = {cells(effect).get(name, "") for effect in self.known}
+        texts = {cells(effect).get(name, "") for effect in self._known}
         return len(texts) == 1 and re.fullmatch(r"[01]|[A-Za-z_]*", texts.pop()) is not None
 
 
@@ -104,13 +140,13 @@ def _by_key(records: list[Effect], *, among: list[Effect]) -> list[Effect]:
     return sorted(firsts, key=lambda record: record[1])
 
 
-def of_generated_ids(wanted: list[Effect], actual: list[Effect]) -> Iterator[Difference]:
+def _of_generated_ids(wanted: list[Effect], actual: list[Effect]) -> Iterator[Difference]:
     """An id that has left one of its places is wrong. One more id is that of a repeat, which may be intended.
 
     Nothing says which place has the wrong id, so the finding is that of the last output by name.
     """
-    missing = Counter(on(LINKS, wanted)) - Counter(on(LINKS, actual))
-    extra = Counter(on(LINKS, actual)) - Counter(on(LINKS, wanted))
-    if missing or extra:
-        output = max(output for link in extra or missing for output in cells(link).values())
-        yield Difference(output, "corrupted", doubt="" if missing else "differs")
+    missing = without(on(LINKS, wanted), on(LINKS, actual))
+    extra = without(on(LINKS, actual), on(LINKS, wanted))
+    if extra:
+        output = max(output for link in extra for output in cells(link).values())
+        yield Difference(output, "corrupted", doubts=set() if missing else {"differs"})

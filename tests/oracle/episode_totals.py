@@ -1,0 +1,68 @@
+"""The totals that episodes share. Each must have moved by what the steps that took effect move it in the standard."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+from typing import Any
+
+from tests.oracle.episode_differences import Difference
+from tests.oracle.episode_standard import Effect, Standard, amounts, words
+
+_COUNT = ""  # in place of the field of a total that counts rows
+
+
+class Totals:
+    """`steps` says how far a whole episode moves each total."""
+
+    def __init__(self, standard: Standard) -> None:
+        self._standard = standard
+        stored = standard.stored
+        moments = [stored["shared_before"], *stored.get("shared_between", ()), stored["shared_after"]]
+        self._moments = [self._sums(counted) for counted in moments]
+        first, *_, last = self._moments
+        self.steps = {total: last[total] - first[total] for total in {*first, *last} if last[total] != first[total]}
+
+    def differences(self, shared: list[Effect], lengths: list[int], doubts: list[str]) -> Iterator[Difference]:
+        """`lengths` has the steps that took effect in each episode of the load, and `doubts` one for each open one."""
+        final = self._sums((effect, 1) for effect in shared)
+        for total in {*self._moments[-1], *final}:
+            step = self.steps.get(total, 0)
+            surplus = final[total] - self._moments[-1][total] - sum(self._moved(total, length) for length in lengths)
+            if not surplus:
+                continue
+            found = Difference(total[0], "wrong-aggregate")
+            if step:
+                found.as_if = "repeated" if surplus * step > 0 else "dropped"
+            else:
+                found.doubts.add("ends-otherwise")
+            if self._may_lack(total, -surplus, episodes=len(doubts)) or (found.as_if == "repeated" and _exceed(doubts)):
+                found.doubts.update(doubts)
+            if not found.is_allowed_by(self._standard.guarantee(found.output)):
+                yield found
+
+    def _moved(self, total: Any, length: int) -> Any:
+        if length == self._standard.steps or not self._standard.has_calls:
+            return self.steps.get(total, 0)
+        return self._moments[length][total] - self._moments[0][total]
+
+    def _may_lack(self, total: Any, amount: Any, *, episodes: int) -> bool:
+        """Only a standard with calls says what single steps move, and so how much an open episode may lack."""
+        if not self._standard.has_calls:
+            return episodes > 0
+        moves = [after[total] - before[total] for before, after in pairwise(self._moments)]
+        lowest = sum(move for move in moves if move < 0)
+        highest = sum(move for move in moves if move > 0)
+        return episodes * lowest <= amount <= episodes * highest
+
+    def _sums(self, counted: Iterable[tuple[Effect, int]]) -> Counter[Any]:
+        sums = Counter[Any]()
+        for effect, count in counted:
+            if self._standard.compares(effect[0]):
+                for name, amount in {_COUNT: 1, **amounts(effect)}.items():
+                    sums[effect[0], words(effect), name] += count * amount
+        return sums
+
+
+def _exceed(doubts: list[str]) -> bool:
+    """Whether an episode has left the course of the standard, and so may have more than its share."""
+    return bool({"ends-otherwise", "no-order"}.intersection(doubts))
