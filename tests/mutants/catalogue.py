@@ -13,10 +13,12 @@ from pathlib import Path
 
 from onceproof.verifiers.evidence.tables import TRANSACTION
 from tests.agreement import agree
+from tests.mutants.episode_run import EpisodeRun
 from tests.packing import Place
 from tests.rundata import Row, RunData
 
 RUNS = Path(__file__).parent / "runs"
+WHOLE_RUNS = Path(__file__).parent / "whole_runs"  # those of `EPISODE_RUNS`
 ZOMBIE, ABORTS, TOTALS, DELETES = "zombie", "aborts", "totals", "deletes"
 TWICE, BANK, CHAIN = "twice", "bank", "chain"
 # Runs of `application.py`. The last two have a model; the outputs of the first and the last one name no input.
@@ -24,7 +26,8 @@ APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "
 SHARE = "share"  # of `share_member.py`
 EPISODES = "episodes"  # of `shop.py`
 REQUESTS, OVERTAKING, MEMBERS = "requests", "overtaking", "members"  # of `programs/`
-WITH_EPISODES = (EPISODES, REQUESTS, OVERTAKING, MEMBERS)
+EPISODE_RUNS = (REQUESTS, OVERTAKING, MEMBERS)  # each is an `EpisodeRun`, and the last one has raw outputs
+WITH_EPISODES = (EPISODES, *EPISODE_RUNS)
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -73,7 +76,7 @@ class Mutant:
         name: str = scenario["workload"]["name"]
         return self.pipeline or name
 
-    def make(self) -> tuple[RunData, Expected]:
+    def make(self) -> tuple[RunData | EpisodeRun, Expected]:
         run = recorded(self.run)
         expected = self.change(run)
         if self.pipeline:
@@ -84,7 +87,7 @@ class Mutant:
             describe(run, self.model, self.described)
         if self.mode == "ledger":
             run.mode, run.inputs = "ledger", []
-        if self.name not in UNREAL:
+        if self.name not in UNREAL and self.run not in EPISODE_RUNS:
             agree(run)
         return run, expected
 
@@ -113,7 +116,9 @@ def _pickled(name: str) -> bytes:
 
 
 @cache
-def _recorded(name: str) -> RunData:
+def _recorded(name: str) -> RunData | EpisodeRun:
+    if name in EPISODE_RUNS:
+        return EpisodeRun.read(WHOLE_RUNS / name, is_raw=name == MEMBERS)
     return RunData.read(RUNS / name)
 
 

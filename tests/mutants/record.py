@@ -1,4 +1,4 @@
-"""Records the small good runs that mutants are made from: real clusters, real faults, kept in tests/mutants/runs.
+"""Records the small good runs that mutants are made from: real clusters, real faults, kept beside this file.
 
     python -m tests.mutants.record [--keep] [NAME …]        --keep leaves the cluster up
 
@@ -15,8 +15,18 @@ from typing import Any
 from onceproof.harness.cluster import pool
 from onceproof.harness.model.scenarios import scenario
 from onceproof.run.run import Run
-from tests.mutants import models
-from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, EPISODES, RUNS, SHARE
+from tests.mutants import episode_run, episode_scenarios, models
+from tests.mutants.catalogue import (
+    APP_BY_KEY,
+    APP_EACH,
+    APP_LEVEL_0,
+    APP_LEVEL_1,
+    EPISODE_RUNS,
+    EPISODES,
+    RUNS,
+    SHARE,
+    WHOLE_RUNS,
+)
 from tests.rundata import RunData
 
 _SMALL = {
@@ -186,6 +196,7 @@ SCENARIOS: list[dict[str, Any]] = [
         "effects": {"complete": True},
         "faults": [{"name": "kill-worker", "target": "worker-0", "at_s": 3, "lasts_s": 1}],
     },
+    *episode_scenarios.SCENARIOS,
 ]
 
 
@@ -201,8 +212,12 @@ def main(arguments: list[str]) -> int:
             if not results.as_expected:
                 print([reason.says for reason in results.reasons])  # noqa: T201
                 return 1
-            shutil.rmtree(RUNS / spec.name, ignore_errors=True)
-            RunData.read(run.folder).write(RUNS / spec.name)
+            if spec.name in EPISODE_RUNS:
+                shutil.rmtree(WHOLE_RUNS / spec.name, ignore_errors=True)
+                episode_run.keep(run.folder, WHOLE_RUNS / spec.name)
+            else:
+                shutil.rmtree(RUNS / spec.name, ignore_errors=True)
+                RunData.read(run.folder).write(RUNS / spec.name)
     return 0
 
 
