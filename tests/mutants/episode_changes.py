@@ -4,8 +4,8 @@ An episode has three orders: tea for 100 cents and jam for 250 by one customer, 
 """
 
 import json
+import pickle
 from collections import Counter
-from copy import deepcopy
 
 from tests.episode_data import EpisodeData
 from tests.mutants.catalogue import Expected
@@ -117,6 +117,7 @@ def never_write(data: EpisodeData, *outputs: str) -> None:
     standard["beginnings"] = [[row for row in effects if row[0] not in gone] for effects in standard["beginnings"]]
     if "revenue" in outputs:
         standard.update(shared_before=[], shared_after=[], shared_outputs=[])
+        standard["shared_between"] = [[] for _ in standard.get("shared_between", ())]
 
 
 def ignore_oil(data: EpisodeData) -> None:
@@ -130,7 +131,7 @@ def ignore_oil(data: EpisodeData) -> None:
 
 def add_control(run: RunData) -> EpisodeData:
     """Add a control run with the episodes that the run has so far."""
-    run.control = deepcopy(run.episodes)
+    run.control = pickle.loads(pickle.dumps(run.episodes))  # faster than a deep copy
     remove_repeats(run.control)
     return run.control
 

@@ -16,6 +16,7 @@ from onceproof.verifiers.spark import session as sessions
 from tests.mutants import (
     damage,
     of_applications,
+    of_calls,
     of_chain,
     of_claims,
     of_coordinators,
@@ -27,18 +28,23 @@ from tests.mutants import (
     of_histories,
     of_ids,
     of_infos,
+    of_invariants,
     of_joins,
     of_ledger,
     of_loads,
     of_logs,
     of_markers,
     of_memberships,
+    of_mirrors,
     of_models,
     of_order,
+    of_overtaking,
     of_positions,
     of_records,
     of_replicas,
+    of_requests,
     of_resets,
+    of_responses,
     of_second_services,
     of_sequences,
     of_shares,
@@ -51,6 +57,7 @@ from tests.mutants import (
     of_zombies,
 )
 from tests.mutants.catalogue import MUTANTS, Expected, Mutant
+from tests.mutants.episode_run import EpisodeRun
 from tests.packing import Found, judge, moved_text, pack
 from tests.rundata import RunData
 
@@ -89,6 +96,12 @@ MODULES = (
     of_episode_proofs,
     of_episode_scopes,
     of_episode_waits,
+    of_calls,
+    of_invariants,
+    of_mirrors,
+    of_overtaking,
+    of_requests,
+    of_responses,
     of_episodes,
 )
 _NUMBER = re.compile(r"\d+")
@@ -120,7 +133,8 @@ class Packs:
 
     def _make(self, mutants: Sequence[Mutant], folder: Path) -> None:
         made = [(each, *each.make()) for each in mutants]
-        pack([self._change(run) for _, run, _ in made]).write(folder)
+        runs = [run for _, run, _ in made]
+        (runs[0] if isinstance(runs[0], EpisodeRun) else pack(list(map(self._change, runs)))).write(folder)
         self.made.append((folder, [(each, wanted) for each, _, wanted in made]))
 
     def each(self) -> range:

@@ -17,6 +17,7 @@ from onceproof.harness.record import history
 from onceproof.harness.record.events import FaultBegins, Stalled
 from onceproof.verifiers.evidence import episode_reasons
 from tests.episode_data import EpisodeData
+from tests.mutants.episode_run import EpisodeRun
 from tests.packing import Found
 
 
@@ -52,7 +53,7 @@ def judge(run, folder):
     stored = _Stored(folder / evidence.OF_RUN, promised)
     control = _Stored(folder / evidence.OF_CONTROL, promised) if run.control else None
     standard = replace(stored.standard, ends=control.standard.ends) if control else stored.standard
-    unprocessed = _unprocessed(run, stored.copies, events)
+    unprocessed = _unprocessed(run, standard, stored.copies, events)
     found = outcome.of_run(standard, promised, stored.copies, stored.effects, unprocessed=unprocessed)
     found = found.after_rest(finality.rested_s(events))
     if not control and events.first(FaultBegins):
@@ -75,9 +76,9 @@ def _write(run, folder):
         run.control.write(folder / evidence.OF_CONTROL)
 
 
-def _unprocessed(run, copies, events):
-    if not run.positions:  # its inputs are requests
-        return {copy.episode for copy in copies} if events.first(Stalled) else set()
+def _unprocessed(run, standard, copies, events):
+    if isinstance(run, EpisodeRun):  # its inputs are as they were recorded
+        return {copy.episode for copy in copies} if standard.statuses and events.first(Stalled) else set()
     placed = (row for row in run.ledger if row["offset"] is not None)
     processed = {row["number"] for row in placed if row["offset"] < run.positions[row["partition"]]}
     left = {row["number"] for row in run.ledger} - processed

@@ -35,6 +35,12 @@ class Verdict:
     incomplete: set[Partition] = field(default_factory=set)
     repeated: dict[str, tuple[int, int]] = field(default_factory=dict)  # inputs and surplus outputs, by class
 
+    def add(self, cls: str, topic: str, partition: int, offset: int) -> None:
+        self.findings.setdefault(cls, set()).add((topic, partition, offset))
+
+    def wonder(self, kind: str, rule: str, about: object) -> None:
+        self.reasons.add(Reason(kind, rule, str(about)))
+
     @property
     def word(self) -> str:
         return "invalid" if self.findings else "unknown" if self.reasons else "valid"
@@ -78,13 +84,13 @@ class Case:
         return offset < self.positions.get(partition, 0)
 
     def add(self, cls: str, topic: str, partition: int, offset: int) -> None:
-        self.verdict.findings.setdefault(cls, set()).add((topic, partition, offset))
+        self.verdict.add(cls, topic, partition, offset)
 
     def found(self, cls: str) -> set[Place]:
         return self.verdict.findings.get(cls, set())
 
     def wonder(self, kind: str, rule: str, about: object) -> None:
-        self.verdict.reasons.add(Reason(kind, rule, str(about)))
+        self.verdict.wonder(kind, rule, about)
 
     def explain(self, rows: Iterable[Row], cls: str = "") -> None:
         for row in rows:

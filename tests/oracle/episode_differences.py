@@ -74,6 +74,9 @@ class _Output:
         if self._name in self._standard.responses:  # a response is compared only if it came
             yield from (self._other_response(response) for response in extra if response not in self._wanted)
             return
+        if self._name in self._standard.reads:
+            yield from (self._other_read(actual, missing, answer) for answer in extra)
+            return
         if strange := [effect for effect in extra if effect not in self._wanted]:
             yield self._changed(actual, missing, strange)
             return
@@ -81,7 +84,7 @@ class _Output:
             yield Difference(self._name, "lost", as_if="dropped", missing=[effect], steps=self._steps_of([effect]))
         if extra:
             yield Difference(self._name, "duplicate", as_if="repeated", extra=extra, steps=self._steps_of(extra))
-        order = self._standard.scenario["outputs"].get(self._name.partition(" ")[0], {}).get("order")
+        order = self._standard.scenario["outputs"].get(self._name, {}).get("order")
         is_ordered = order != "none" and not self._is_table
         if is_ordered and _by_key(actual, among=self._wanted) != _by_key(self._wanted, among=actual):
             yield Difference(self._name, "reordered", steps=set(range(self._length)))
@@ -93,6 +96,15 @@ class _Output:
         usual = [effect for effect in self._wanted if effect[1] == response[1]]
         steps = self._steps_of(usual)
         return Difference(self._name, "corrupted", missing=usual, extra=[response], steps=steps)
+
+    def _other_read(self, actual: list[Effect], missing: list[Effect], answer: Effect) -> Difference:
+        """An API that says 404 has lost what it should show. Any other failure shows nothing."""
+        status = cells(answer)["status"]
+        if all(status == cells(usual)["status"] for usual in missing):
+            return self._changed(actual, missing, [answer])
+        if status.startswith("404"):
+            return Difference(self._name, "lost", as_if="dropped", missing=missing, steps=self._steps_of(missing))
+        return Difference(self._name, "corrupted", missing=missing, extra=[answer], doubts={"unread"})
 
     def _changed(self, actual: list[Effect], missing: list[Effect], strange: list[Effect]) -> Difference:
         shapes = set(map(words, self._known))
@@ -131,7 +143,7 @@ class _Output:
 
     def _is_flag(self, name: str) -> bool:
         texts = {cells(effect).get(name, "") for effect in self._known}
-        return len(texts) == 1 and re.fullmatch(r"[01]|[A-Za-z_]*", texts.pop()) is not None
+        return len(texts) == 1 and re.fullmatch(r"[01]|[A-Za-z_/]*", texts.pop()) is not None
 
 
 def _by_key(records: list[Effect], *, among: list[Effect]) -> list[Effect]:

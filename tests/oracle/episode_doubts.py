@@ -12,7 +12,7 @@ _ALLOWED_BY_YES = {"repeats": "repeated", "idempotency-key": "repeated", "order"
 def is_in_question(standard: Standard, difference: Difference) -> bool:
     """Whether a yes to an open question would allow it."""
     output = difference.output
-    names = {question.partition(":")[0] for question in standard.scenario["effects"]["questions"]}
+    names = {question.partition(":")[0] for question in standard.questions}
     kinds = (kind for kind, allows in _ALLOWED_BY_YES.items() if allows in (difference.as_if, difference.cls))
     return bool(names & {output, *(f"{output}.{subject}" for subject in (*kinds, *difference.fields))})
 
@@ -26,7 +26,9 @@ class Doubts:
         self._histories = histories
         self._unsteady = standard.compared(standard.stored.get("unsteady") or ())
 
-    def of(self, copy: Row, difference: Difference, of_episode: list[Difference]) -> Iterator[str]:
+    def of(
+        self, copy: Row, difference: Difference, of_episode: list[Difference], actual: list[Effect]
+    ) -> Iterator[str]:
         standard = self._standard
         if is_in_question(standard, difference):
             yield "output-in-question"
@@ -41,7 +43,7 @@ class Doubts:
             yield "no-order"
         if difference.steps & self._after_other_responses(of_episode):
             yield "other-response"
-        if self._may_be_overtaken(copy, difference):
+        if self._may_be_overtaken(copy, difference, actual):
             yield "overtaken"
 
     def _after_other_responses(self, of_episode: list[Difference]) -> set[int]:
@@ -51,18 +53,21 @@ class Doubts:
         follows = self._standard.stored.get("follows", ())
         return steps | {later for later, earlier in enumerate(follows) if steps.intersection(earlier)}
 
-    def _may_be_overtaken(self, copy: Row, difference: Difference) -> bool:
-        """Whether a consumer writes it for one of two calls, and no history without faults has ruled that out."""
+    def _may_be_overtaken(self, copy: Row, difference: Difference, actual: list[Effect]) -> bool:
+        """Whether a consumer may make it of the record of one of two calls, and no history has ruled that out.
+
+        Without a program that reads an output, only the later effects of the earlier call can be overtaken.
+        """
         standard = self._standard
-        stages = standard.scenario["app"]["stages"].values()
-        if not any(difference.output in stage["writes"] and "api" not in stage["reads"] for stage in stages):
-            return False
-        follows = standard.stored["follows"][: copy["length"]]
-        racing = {step for later, earlier in enumerate(follows) if earlier for step in (later, *earlier)}
-        if not difference.steps & racing:
+        follows = standard.stored.get("follows", [])[: copy["length"]]
+        racing = {step for earlier in follows for step in earlier}
+        if any(map(standard.is_consumed, standard.scenario["outputs"])):
+            racing |= {later for later, earlier in enumerate(follows) if earlier}
+        written = (effect for step in difference.steps & racing for effect in standard.written_by(step))
+        has_record = any(effect in actual and effect[0] not in standard.tables for effect in written)
+        if not has_record or difference.cls == "phantom":
             return False
         ends = [end for end in self._histories if sorted(end["history"][0]) == list(range(copy["length"]))]
         usual = sorted(on(difference.output, standard.beginnings[copy["length"]]))
-        return not ends or any(
-            sorted(on(difference.output, standard.compared(end["effects"]))) != usual for end in ends
-        )
+        measured = [sorted(on(difference.output, standard.compared(end["effects"]))) for end in ends]
+        return not measured or any(effects != usual for effects in measured)

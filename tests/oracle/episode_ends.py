@@ -40,6 +40,8 @@ def _unacknowledged(standard: Standard, copy: Row, actual: list[Effect]) -> Fit:
     rows = [effect for effect in written if standard.has_rows(effect[0])]
     if copy["ending"] == "rejected" or (rows and not set(rows) & set(begun)):
         phantoms = [Difference(effect[0], "phantom", extra=[effect], steps={length - 1}) for effect in begun]
+        for phantom in phantoms if copy["ending"] == "rejected" and begun != written else ():
+            phantom.doubts.add("differs")  # a rejection may leave something, as in an audit log
         return Fit(phantoms + of_episode(standard, length - 1, without(actual, begun)), {length - 1})
     outputs = {effect[0] for effect in written}
     if not rows and len(outputs) == 1 and standard.guarantee(*outputs) == "at-least-once":
@@ -52,9 +54,10 @@ def _unseen(standard: Standard, copy: Row, lengths: set[int], histories: list[Ro
     route = next(effect[0] for effect in standard.written_by(last) if effect[0] in standard.responses)
     if copy["ending"] == "rejected" and copy["retried"] and lengths == {last}:
         yield Difference(route, "lost", steps={last}, doubts={"retry-refused"})
-    for earlier in standard.stored["follows"][last] if copy["status"] else ():
-        if any(effect[0] in standard.tables - standard.responses for effect in standard.written_by(earlier)):
-            continue  # its rows would show that it is forgotten
+    for earlier in standard.stored["follows"][last]:
+        has_rows = any(effect[0] in standard.tables - standard.responses for effect in standard.written_by(earlier))
+        if copy["ending"] != "rejected" and (has_rows or copy["status"] != 500):
+            continue  # a program that has forgotten the earlier call does not fail so
         steps = [step for step in range(last + 1) if step != earlier]
         statuses = [end["statuses"][-1] for end in histories if end["history"][0] == steps]
         if statuses in ([], [copy["status"]]):

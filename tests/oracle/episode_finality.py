@@ -34,7 +34,7 @@ class Finality:
     def is_too_early(self, difference: Difference, differing: set[str], *, is_held: bool = False) -> bool:
         if difference.as_if == "repeated":
             return self._rested_s < _SURPLUS_S
-        hides_work = any("." not in waiver for waiver in self._standard.scenario["effects"]["waive"])
+        hides_work = any("." not in waiver for waiver in self._standard.waivers)
         is_findable = is_held or hides_work or (self._tables & differing and self._tables - differing)
         return self._rested_s < (_FINDABLE_S if is_findable else _MISSING_S)
 

@@ -33,7 +33,6 @@ class Outcome:
         for row in sorted(data.effects, key=lambda row: row["nth"]):
             self.effects[row["episode"]] += self.standard.compared([(row["output"], row["key"], row["content"])])
         self._unprocessed = unprocessed
-        self._unread = data.summary.get("unread", ())
         self._fits = {
             copy["episode"]: episode_ends.fit(self.standard, copy, self.effects[copy["episode"]], list(histories))
             for copy in self.copies
@@ -58,11 +57,9 @@ class Outcome:
         differences = self._fits[episode].differences
         for difference in differences:
             difference.episode = episode
-            difference.doubts.update(self._doubts.of(copy, difference, differences))
+            difference.doubts.update(self._doubts.of(copy, difference, differences, self.effects[episode]))
             if episode in self._unprocessed and difference.cls != "duplicate":
                 difference.doubts.add("not-processed")
-            if difference.output in self._unread:
-                difference.doubts.add("unread")
             if self._finality.may_come(copy, difference, differences, self.effects[episode]):
                 difference.doubts.add("may-come")
             yield difference

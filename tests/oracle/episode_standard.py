@@ -47,6 +47,8 @@ class Standard:
     def __init__(self, summary: Row, scenario: Row) -> None:
         self.scenario = scenario
         self.promised = scenario.get("episodes") or {}
+        self.waivers = scenario.get("effects", {}).get("waive", ())
+        self.questions = scenario.get("effects", {}).get("questions", ())
         self.stored = summary["standard"]
         self.beginnings = [self.compared(effects) for effects in self.stored["beginnings"]]
         self.responses = set(self.stored.get("responses", ()))
@@ -57,7 +59,7 @@ class Standard:
         self.first_of_load = STANDARD + len(self.beginnings)
 
     def compares(self, output: str) -> bool:
-        return not any(fnmatchcase(output, waiver) for waiver in self.scenario["effects"]["waive"])
+        return not any(fnmatchcase(output, waiver) for waiver in self.waivers)
 
     def compared(self, effects: Iterable[Iterable[str]]) -> list[Effect]:
         return [(output, key, content) for output, key, content in effects if self.compares(output)]
@@ -69,7 +71,7 @@ class Standard:
         return output in self.tables - self.responses - self.reads
 
     def is_consumed(self, output: str) -> bool:
-        return any(output in stage["reads"] for stage in self.scenario["app"]["stages"].values())
+        return any(output in stage["reads"] for stage in self.scenario["app"].get("stages", {}).values())
 
     def written_by(self, step: int) -> list[Effect]:
         return [effect for effect in without(self.beginnings[step + 1], self.beginnings[step]) if effect[0] != LINKS]

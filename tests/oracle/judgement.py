@@ -1,5 +1,6 @@
 """The verdict on a run: each rule in its turn, the more telling ones first, since one cause has one class."""
 
+from tests.mutants.episode_run import EpisodeRun
 from tests.oracle import (
     contents,
     coordinators,
@@ -29,7 +30,9 @@ from tests.oracle.zombies import Zombies
 from tests.rundata import RunData
 
 
-def judge(run: RunData) -> Verdict:
+def judge(run: RunData | EpisodeRun) -> Verdict:
+    if isinstance(run, EpisodeRun):
+        return _of_episodes(run)
     case = Case(run)
     services = stages(case)
     wholeness.judge(case, services)
@@ -58,8 +61,24 @@ def judge(run: RunData) -> Verdict:
     witnesses.replicas(case)
     served.judge(case)
     stores.judge(case)
-    episodes.judge(case)
+    episodes.judge(run, case.verdict, unprocessed_inputs=_unprocessed(case))
     uncompared.judge(case)
     witnesses.open_transactions(case)
     witnesses.history(case, services)
     return case.verdict
+
+
+def _of_episodes(run: EpisodeRun) -> Verdict:
+    """All else in such a run is as it was recorded."""
+    verdict = Verdict()
+    episodes.judge(run, verdict, unprocessed_inputs=set())
+    return verdict
+
+
+def _unprocessed(case: Case) -> set[int]:
+    """The numbers of the inputs of episodes whose offsets are not committed, or not known."""
+    if case.run.episodes is None:
+        return set()
+    placed = [row for row in case.run.inputs + case.run.ledger if row["offset"] is not None]
+    read = {row["number"] for row in placed if case.is_consumed(row["partition"], row["offset"])}
+    return {row["number"] for row in case.run.ledger} - read

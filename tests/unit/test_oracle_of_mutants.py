@@ -78,6 +78,14 @@ _SAYS = {
     "retry-refused": "its retry was rejected",
     "unread": "has not answered a read at rest",
     "mostly-rejected": "ended with a rejection that the samples do not get",
+    "query-fails": "the invariant {about} cannot be checked",
+    "broken-at-work": "does not hold, but the application has not come to rest",
+    "mirror-obstacle": "{about} cannot be compared with",
+    "mirror-at-work": "but the application has not come to rest",
+    "mirror-unsettled": "still changed when the run ended",
+    "mirror-held": "may still hold work",
+    "mirror-unordered": "in several partitions",
+    "mirror-may-be-delete": "may mean a delete",
     "no-standard": "before the effects of the samples were measured",
     "no-effect": "has no effect that this run can compare",
     "output-unreached": "the samples have no effect in {about}",
@@ -130,7 +138,7 @@ def _differences(mutant: Mutant) -> Iterator[str]:
         yield f"{mutant.name}: {verdict.word} and not {word}: {sorted(map(str, verdict.reasons))}"
     if mutant.unknown and not _says(mutant.unknown, verdict):
         yield f"{mutant.name}: no reason like {mutant.unknown!r}: {sorted(map(str, verdict.reasons))}"
-    if different := _fates(run):
+    if isinstance(run, RunData) and (different := _fates(run)):
         yield f"{mutant.name}: the batches' headers say something else than the column `fate`: {different[:3]}"
 
 
