@@ -10,11 +10,11 @@ from decimal import Decimal
 from functools import lru_cache
 from itertools import pairwise
 
-from onceproof.harness.episodes.differences import Happened
+from onceproof.harness.episodes.differences import Difference, Happened
 from onceproof.harness.episodes.effect import Effect
 
 Moves = dict[tuple[str, str], Decimal]
-_RESTS_MAX = 2_000
+_RESTS_MAX = 500
 
 
 def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
@@ -28,6 +28,12 @@ def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
     return {name: amount for name, amount in rounded.items() if amount}
 
 
+def in_fields(of_step: Moves, moved: Moves) -> Moves:
+    """Return the moves of a step in the fields that have moved. Beside a sum, a row may have numbers that are set."""
+    fields = {path for _, path in moved}
+    return {name: amount for name, amount in of_step.items() if name[1] in fields}
+
+
 def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tuple[int, ...]] | None:
     """Return the fewest consecutive steps whose loss or repetition moves the amounts by just so much.
 
@@ -35,38 +41,49 @@ def fit(moved: Moves, states: Sequence[Sequence[Effect]]) -> tuple[Happened, tup
     """
     undone = {name: -amount for name, amount in moved.items()}
     fits: dict[Happened, tuple[int, ...]] = {}
+    in_part: tuple[int, ...] = ()
     for steps, of_steps in _spans(states) if moved else ():
         if of_steps in (moved, undone):
             fits.setdefault("repeated" if of_steps == moved else "dropped", steps)
+        elif in_fields(of_steps, moved) == moved and min(moved.values()) > 0:
+            in_part = in_part or steps
     if len(fits) > 1:  # a repeated withdrawal and a lost deposit give the same
         return "", ()
-    return next(iter(fits.items()), None)
+    return next(iter(fits.items()), ("repeated", in_part) if in_part else None)
 
 
-def can_give(moved: Moves, of_steps: Sequence[Moves], happened: Happened) -> bool | None:
-    """Return whether any steps, each dropped or else repeated any number of times, move the amounts by just so much.
+def have_only_risen(difference: Difference) -> bool:
+    """Return whether effects differ only in numbers that are higher, as a count of attempts does."""
+    expected, actual = (
+        {effect.without_amounts() for effect in some} for some in (difference.missing, difference.extra)
+    )
+    has_risen = all(move > 0 for move in moves(difference.missing, difference.extra).values())
+    return bool(difference.fields) and expected == actual and has_risen
+
+
+def is_multiple(moved: Moves, states: Sequence[Sequence[Effect]]) -> bool:
+    """Return whether the amounts have moved as consecutive steps do that come several more times."""
+    for _, of_steps in _spans(states):
+        times = {moved[name] / amount for name, amount in of_steps.items()} if of_steps.keys() == moved.keys() else ()
+        if len(times) == 1 and all(factor > 1 and factor == int(factor) for factor in times):
+            return True
+    return False
+
+
+def can_give(moved: Decimal, of_steps: Sequence[Decimal], happened: Happened) -> bool | None:
+    """Return whether any steps, each dropped or else repeated any number of times, move an amount by just so much.
 
     Return None if that is not known, as when one step undoes another.
     """
-    signs = {(name, amount > 0) for of_step in of_steps for name, amount in of_step.items()}
-    if len(signs) > len({name for name, _ in signs}):
+    if len({move > 0 for move in of_steps if move}) > 1:
         return None
-    wanted = moved if happened == "repeated" else {name: -amount for name, amount in moved.items()}
-    rests = {frozenset(wanted.items())}
-    for of_step in filter(None, of_steps):
-        rests |= {less for rest in rests for less in _without_step(dict(rest), of_step, once=happened == "dropped")}
+    rests = {moved if happened == "repeated" else -moved}
+    for move in filter(None, of_steps):
+        most = 1 if happened == "dropped" else _RESTS_MAX
+        rests |= {rest - times * move for rest in rests for times in range(1, min(most, int(rest / move)) + 1)}
         if len(rests) > _RESTS_MAX:
             return None
-    return frozenset() in rests
-
-
-def _without_step(rest: Moves, of_step: Moves, *, once: bool) -> Iterator[frozenset[tuple[tuple[str, str], Decimal]]]:
-    """Yield what is left after taking a step away once, twice and so on, as long as no amount changes its sign."""
-    for _ in range(1 if once else _RESTS_MAX + 1):
-        if any(rest.get(name, 0) / amount < 1 for name, amount in of_step.items()):
-            return
-        rest = {name: left for name, amount in rest.items() if (left := amount - of_step.get(name, 0))}
-        yield frozenset(rest.items())
+    return 0 in rests
 
 
 def counts_writes(states: Sequence[Sequence[Effect]]) -> set[str]:

@@ -23,13 +23,15 @@ from onceproof.harness.episodes.unseen import UnseenCalls
 class Outcome:
     """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted.
 
-    `other_endings` counts the episodes that have ended in another way which the user allows.
+    `other_endings` counts the episodes that have ended in another way which the user allows. It `has_rows_in_outbox`
+    if a table that is empty at rest is not, and the program need not have finished.
     """
 
     damages: Sequence[Damage]
     shared: Sequence[SharedDifference]
     allowed: Mapping[str, int]
     other_endings: int = 0
+    has_rows_in_outbox: bool = False
 
     @property
     def differences(self) -> list[Difference | SharedDifference]:
@@ -102,7 +104,7 @@ def of_run(
         differences = matches[copy.episode].differences
         allowed = [difference for difference in differences if difference.is_allowed]
         if wrong := [difference for difference in differences if not difference.is_allowed]:
-            wrong = final.add(copy, list(doubts.add(copy, wrong)))
+            wrong = final.add(copy, list(doubts.add(copy, wrong)), matches[copy.episode].explained)
         damages += [(copy, difference) for difference in (*joined(wrong), *joined(allowed))]
     other_endings = sum(bool(match.ending) for match in matches.values())
     totals = []
@@ -120,6 +122,7 @@ def of_run(
         shared=[total for total in every.shared if not total.is_allowed],
         allowed=dict(Counter(difference.output for difference in every.differences if difference.is_allowed)),
         other_endings=other_endings,
+        has_rows_in_outbox=final.may_empty(difference.output for difference in every.differences),
     )
 
 
@@ -128,6 +131,9 @@ def _matches(
 ) -> Iterator[tuple[int, Match]]:
     matcher = Matcher(standard, promises, effects.tables)
     unseen = UnseenCalls(standard, promises, effects.tables)
+    for copy in copies:
+        if copy.ending == "rejected":
+            matcher.note_rejection(copy, effects.of_episodes.get(copy.episode, ()))
     for copy in copies:
         own = effects.of_episodes.get(copy.episode, ())
         match = matcher.match(copy, own)

@@ -92,6 +92,8 @@ class _Teller:
         says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
         if first.is_repeat and set(amounts.moves(first.missing, first.extra).values()) == {len(first.steps)}:
             says += "; if such a field only counts writes, as a version does, add it to [effects.waive]"
+        if first.cls == "lost" and first.extra and first.output not in self._standard.reads:  # its row still waits
+            says += '; if a job takes them up again after more than a minute, set by = "quiet: 300s" in [done]'
         programs = {self._first_program(copy) for copy, _ in damages}
         if named := sorted(programs - {""}):
             says += f"; the first program whose effects differ is {' or '.join(named)}"
@@ -106,7 +108,10 @@ class _Teller:
         )
 
     def _has_left_nothing(self, copy: Copy) -> bool:
-        return episode_calls.has_left_nothing(self._standard, copy, self._differences[copy.episode])
+        """Return whether the first damaged step of an episode has no effect at all."""
+        differences = self._differences[copy.episode]
+        step = min((step for difference in differences for step in difference.steps), default=copy.length - 1)
+        return episode_calls.has_left_nothing(self._standard, copy, step, differences)
 
     def _first_program(self, copy: Copy) -> str:
         pipeline = self._tables.pipeline
@@ -121,7 +126,7 @@ class _Teller:
             others = [other for other in self._differences[copy.episode] if other != difference]
             source, _ = self._tables.pipeline.source_at(index)
             if source.traits.called and source.kind != SQL:
-                differing = {other.output for other in others}
+                differing = {other.output for other in (difference, *others)}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
                 sample["request"]["left_nothing"] = self._has_left_nothing(copy)
             if program := self._first_program(copy):
@@ -168,15 +173,15 @@ class _Teller:
 
     def _ranges(self, damages: Sequence[Damage], happened: Happened) -> Iterator[InputRange]:
         """Yield the steps to which this has happened. Between them may lie others that leave no trace on the output."""
-        places = sorted(
+        places = {
             (index, offset, copy.ended if copy.ending else copy.began)
             for copy, difference in damages
             if difference.happened == happened
             for _, index, offset in (self._inputs[copy.episode, step] for step in difference.steps)
             if offset is not None
-        )
+        }
         runs: list[list[tuple[int, int, float]]] = []
-        for index, offset, began in places:
+        for index, offset, began in sorted(places):
             if not runs or runs[-1][-1][0] != index or offset - runs[-1][-1][1] > 2 * len(self._samples):
                 runs.append([])
             runs[-1].append((index, offset, began))
@@ -192,6 +197,7 @@ class _Teller:
                 last=run[-1][1],
                 inputs=len(run),
                 fault=begun[-1][0] if begun else "",
+                gaps=sorted(set(range(run[0][1], run[-1][1])).difference(offset for _, offset, _ in run)),
             )
 
 

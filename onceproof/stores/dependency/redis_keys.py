@@ -9,7 +9,8 @@ Each member is a row, since one key may hold the results of all inputs. Tables o
 
 # ruff: noqa: D102  # the protocol describes the methods
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
+from decimal import Decimal
 from typing import Any, ClassVar
 
 from onceproof.harness.base.errors import UnreadableStore
@@ -43,11 +44,21 @@ class Redis:
 
     def scan(self, address: ServerAddress) -> Iterator[Written]:
         with _client(address, 0) as client:
+            _require_all_slots(client)
             databases = list(client.info("keyspace"))
         for database in databases:
             prefix = "" if database == f"db{address.database or 0}" else f"{database}."
             with _client(address, int(database.removeprefix("db"))) as client:
                 yield Written(name=prefix, items=list(_rows(client)), key=("key", "member"))
+
+    def lifetimes(self, address: ServerAddress) -> dict[Hashable, float]:
+        with _client(address, 0) as client:
+            databases = [name for name, counts in client.info("keyspace").items() if counts["expires"]]
+        left_s: dict[Hashable, float] = {}
+        for database in databases:
+            with _client(address, int(database.removeprefix("db"))) as client:
+                left_s |= {(database, key): seconds for key, seconds in _lifetimes(client)}
+        return left_s
 
 
 def _client(address: ServerAddress, database: int) -> Any:
@@ -62,6 +73,14 @@ def _client(address: ServerAddress, database: int) -> Any:
         socket_timeout=drivers.TIMEOUT_S,
         retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
     )
+
+
+def _require_all_slots(client: Any) -> None:
+    """Raise UnreadableStore for a node of a cluster that has others, since it lists only its own keys."""
+    if client.info("cluster").get("cluster_enabled") and len(client.execute_command("CLUSTER NODES")) > 1:
+        raise UnreadableStore(
+            "it is one of several nodes of a cluster, and has only some keys; allowed: a single server"
+        )
 
 
 def _rows(client: Any) -> Iterator[dict[str, Any]]:
@@ -81,14 +100,32 @@ def _rows(client: Any) -> Iterator[dict[str, Any]]:
             yield {"key": _text(key), **member}
 
 
+def _lifetimes(client: Any) -> Iterator[tuple[bytes, float]]:
+    keys = list(client.scan_iter(count=10_000))
+    batch = client.pipeline(transaction=False)
+    for key in keys:
+        batch.pttl(key)
+    for key, left_ms in zip(keys, batch.execute(), strict=True):
+        if left_ms >= 0:
+            yield key, left_ms / 1000
+
+
 def _members(key_type: str, reply: Any) -> list[dict[str, Any]]:
-    if key_type in ("hash", "zset"):
+    if key_type == "zset":
+        return [{"member": member, "value": _in_digits(score)} for member, score in _pairs(reply).items()]
+    if key_type == "hash":
         return [{"member": member, "value": value} for member, value in _pairs(reply).items()]
     if key_type in ("list", "set"):
         return [{"member": _text(member)} for member in sorted(reply)]
     if key_type == "stream":
         return [{"member": _pairs(fields)} for _, fields in reply]
     return [] if reply is None else [{"value": _text(reply)}]
+
+
+def _in_digits(score: str) -> str:
+    """Return a score with the fewest digits and no exponent. A server may print 19999.01 as 1.999901e+4."""
+    number = Decimal(repr(float(score)))
+    return f"{number.normalize():f}" if number.is_finite() else score
 
 
 def _pairs(reply: list[bytes]) -> dict[str, str]:
