@@ -3,7 +3,8 @@
     ONCEPROOF_REMOVED=collect.commits:3 pytest -p tests.mutants.removed tests/unit/test_kafka_readers.py
 
 Mutants judge the checks and what they rest on. Other modules run before there is a run's folder that a mutant could
-change, or on none, as an audit does. Their conditions are judged by their own tests.
+change, or on none, as an audit does. Their conditions are judged by their own tests. So are those of the judge of
+episodes, which needs no Spark: its tests are its mutants and the simulated services.
 """
 
 import os
@@ -24,6 +25,23 @@ _OF_THE_TRACKER = (
     "unit/test_witnesses",
     "unit/test_memberships",
     "unit/test_transactions_of_requests",
+)
+_EPISODES = "onceproof.harness.episodes"
+_JUDGE_OF_EPISODES = (
+    *("amounts", "batches", "blame", "comparison", "differences", "doubts", "endings", "finality", "generated_ids"),
+    *("guarantees", "histories", "match", "orphans", "outcome", "promises", "shared", "standard", "states", "sums"),
+    "unseen",
+)
+# The fastest come first, since a condition is done with at the first test that fails.
+_OF_EPISODES = (
+    "mutants/test_without_spark",
+    "unit/test_scopes_of_doubts",
+    "unit/test_overtaking",
+    "unit/test_episode_misjudgements",
+    "unit/test_request_misjudgements",
+    "unit/test_episode_programs",
+    "unit/test_request_programs",
+    "unit/test_drawn_services",
 )
 # A module, or a package of the verifiers → patterns of its test files. Any other is judged by `unit/test_NAME*`.
 _TESTS: Mapping[str, tuple[str, ...]] = {
@@ -67,6 +85,10 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
             "refusals",
         )
     },
+    **{f"{_EPISODES}.{name}": (f"unit/test_rules_of_{name}", *_OF_EPISODES) for name in _JUDGE_OF_EPISODES},
+    **{
+        f"{_EPISODES}.mirrors.{name}": ("unit/test_mirrors",) for name in ("columns", "comparison", "mirror", "records")
+    },
     **dict.fromkeys(
         ("onceproof.harness.context.settled", "onceproof.run.quiesce", "onceproof.run.done"), ("unit/test_settled",)
     ),
@@ -99,11 +121,19 @@ def pytest_configure() -> None:
 
 
 def failing(module: str, number: int) -> str:
-    """Return the first test of a module that fails without its condition of this number; empty if none does."""
+    """Return the first test of a module that fails without its condition of this number; empty if none does.
+
+    Its first file runs alone, which mostly saves the import of the others.
+    """
+    first, *others = TESTED[module]
+    return _failing([first], module, number) or (_failing(others, module, number) if others else "")
+
+
+def _failing(files: list[Path], module: str, number: int) -> str:
     command = [sys.executable, "-m", "pytest", "-x", "-q", "-p", "tests.mutants.removed", "-p", "no:cacheprovider"]
     try:
         done = subprocess.run(
-            [*command, *TESTED[module]],
+            [*command, *files],
             env={**os.environ, _REMOVED: f"{module}:{number}"},
             capture_output=True,
             text=True,

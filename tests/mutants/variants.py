@@ -32,7 +32,16 @@ class Variant:
     number: int
     line: int
     says: str
-    tree: ast.Module
+    node: int
+    choice: int
+
+    @property
+    def tree(self) -> ast.Module:
+        """It is made only when it is needed, since all modules together have thousands of conditions."""
+        tree = ast.parse(source_of(self.module))
+        target = list(ast.walk(tree))[self.node]
+        _Replace(target, options(deepcopy(target))[self.choice][1]).visit(tree)
+        return ast.fix_missing_locations(tree)
 
 
 def module_of(name: str) -> ModuleType:
@@ -46,7 +55,7 @@ def load(module: ModuleType, code: Any) -> None:
     A module with a class that is derived from one of this module's is run again as well.
     """
     exec(compile(code, str(module.__file__), "exec"), module.__dict__)
-    if module is module_of(_BASE):
+    if module.__name__ == f"{_ROOT}.verifiers.{_BASE}":
         load(module_of(_DERIVED), source_of(_DERIVED))
 
 
@@ -57,12 +66,8 @@ def source_of(module: str) -> str:
 
 def variants(module: str) -> Iterator[Variant]:
     """The module's source with one condition less, for each condition."""
-    source = source_of(module)
-    for number, (index, choice, line, says) in enumerate(conditions(source)):
-        tree = ast.parse(source)
-        target = list(ast.walk(tree))[index]
-        _Replace(target, options(deepcopy(target))[choice][1]).visit(tree)
-        yield Variant(module, number, line, says, ast.fix_missing_locations(tree))
+    for number, (node, choice, line, says) in enumerate(conditions(source_of(module))):
+        yield Variant(module, number, line, says, node, choice)
 
 
 def conditions(source: str) -> Iterator[tuple[int, int, int, str]]:

@@ -28,7 +28,7 @@ def has_samples(scenario: Row) -> bool:
 
 
 def _has_halted(events: list[Row]) -> bool:
-    return any(event["event"] in ("stalled", "workload-failed") for event in events)
+    return any(event["event"] in ("stalled", "workload-error") for event in events)
 
 
 def judge(recorded: RunData | EpisodeRun, verdict: Verdict, *, unprocessed_inputs: set[int]) -> None:
