@@ -136,6 +136,16 @@ def add_control(run: RunData) -> EpisodeData:
     return run.control
 
 
+def measure_twice(control: EpisodeData, *, cents: tuple[int, int]) -> None:
+    """Let a control run show the totals of the two customers if each order comes twice."""
+    usual = [effect for effect in control.standard["beginnings"][-1] if effect[0] == "totals"]
+    totals = [
+        [output, key, json.dumps(json.loads(content) | {"cents": str(amount)})]
+        for (output, key, content), amount in zip(usual, cents, strict=True)
+    ]
+    control.standard["ends"] = [{"history": [[0, 0, 1, 1, 2, 2], 6], "effects": totals, "statuses": [], "withheld": []}]
+
+
 def end_calmly(run: RunData, episodes: int) -> None:
     """Let the last so many episodes begin after the faults were over, and all others before."""
     over = max(event["at"] for event in run.events if event["event"] in ("fault-healed", "fault-outcome"))

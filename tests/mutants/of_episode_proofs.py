@@ -13,16 +13,12 @@ from tests.mutants.episode_changes import (
     move_revenue,
     never_write,
     of_load,
-    remove_repeats,
-    repeat_record,
     set_first_totals,
     set_total,
 )
-from tests.mutants.of_episodes import TOPIC_EXACTLY_ONCE, of_episodes
+from tests.mutants.of_episodes import of_episodes
 from tests.rundata import RunData
 
-_TOPIC_AT_MOST_ONCE = {"outputs": {"output": {"guarantee": "at-most-once"}}}
-_TABLES_AT_LEAST_ONCE = {"app": {"guarantee": "at-least-once"}}
 _NO_CONTROL = "no control run"
 _DIFFER_ANYWAY = "differ without any fault;"
 
@@ -164,7 +160,7 @@ def independent(run: RunData) -> Expected:
     return set_total(run.episodes, 100)
 
 
-# Questions, waivers and guarantees
+# Questions and waivers
 
 
 @of_episodes(
@@ -209,54 +205,6 @@ def control_differs_in_a_waived_table(run: RunData) -> Expected:
     expected = lose_record(run.episodes, "oil")
     never_write(run.episodes)
     return expected
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE)
-def repeat_allowed_in_tables(run: RunData) -> Expected:
-    """Harmless: at-least-once tables have an order twice."""
-    set_total(run.episodes, 600)
-    move_revenue(run.episodes, 250)
-    return {}
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE | TOPIC_EXACTLY_ONCE)
-def repeat_allowed_only_in_tables(run: RunData) -> Expected:
-    """An order is twice in an at-least-once table, and on an exactly-once topic."""
-    remove_repeats(run.episodes)
-    set_total(run.episodes, 600)
-    return repeat_record(run.episodes, "jam")
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE)
-def step_dropped_at_least_once(run: RunData) -> Expected:
-    """An at-least-once total lacks an order."""
-    add_control(run)
-    return set_total(run.episodes, 100)
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE, unknown="what the output's guarantee allows")
-def amount_unexplained(run: RunData) -> Expected:
-    """Nothing is asserted: an at-least-once total is too high, by an amount that no order has."""
-    add_control(run)
-    set_total(run.episodes, 351)
-    return {}
-
-
-@of_episodes(described=_TOPIC_AT_MOST_ONCE)
-def loss_allowed(run: RunData) -> Expected:
-    """Harmless: an at-most-once topic lacks a record."""
-    remove_repeats(run.episodes)
-    lose_record(run.episodes, "tea")
-    return {}
-
-
-@of_episodes(described=_TOPIC_AT_MOST_ONCE)
-def repeat_at_most_once(run: RunData) -> Expected:
-    """An at-most-once topic lacks one record, and has another one twice."""
-    add_control(run)
-    remove_repeats(run.episodes)
-    lose_record(run.episodes, "tea")
-    return repeat_record(run.episodes, "oil")
 
 
 # Standards that prove nothing

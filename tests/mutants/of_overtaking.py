@@ -109,7 +109,6 @@ def duplicate(run: EpisodeRun) -> Expected:
 
 def _fail_cancellation(run: EpisodeRun, *, status: int = 500, has_rows: bool = False, alone: int = 0) -> None:
     """Let a cancellation fail. The control run has sent one `alone`, and got that status, unless it is 0."""
-    chosen(run.episodes)
     if not has_rows:
         never_write(run.episodes, "shipments")
     control = add_control(run)

@@ -8,7 +8,7 @@ from functools import wraps
 from tests.mutants.catalogue import REQUESTS, Expected, mutant
 from tests.mutants.episode_changes import add_control, add_event, never_write
 from tests.mutants.episode_run import EpisodeRun
-from tests.mutants.of_episodes import MAY_COME, UNPROCESSED
+from tests.mutants.of_episodes import UNPROCESSED
 from tests.mutants.request_changes import (
     ORDER,
     PAYMENT,
@@ -52,13 +52,6 @@ def lose_payment(run: EpisodeRun) -> Row:
     remove(run.episodes, written_by(run.episodes, copy, PAYMENT, "payments", "events"))
     add_revenue(run.episodes, -700)
     return copy
-
-
-def _leave_last_behind(run: EpisodeRun) -> None:
-    """Let the last whole episode lack the record of its payment, which the program may not have come to yet."""
-    copy = chosen(run.episodes, -1)
-    copy["ended"] = max(other["ended"] for other in run.episodes.copies)
-    remove(run.episodes, written_by(run.episodes, copy, PAYMENT, "events"))
 
 
 # Acknowledged
@@ -167,8 +160,8 @@ def lost_before_a_rejection(run: EpisodeRun) -> Expected:
 @of_requests(unknown="ended with a rejection that the samples do not get", needs_spark=True)
 def nearly_all_rejected(run: EpisodeRun) -> Expected:
     """Nothing is asserted: most visits are rejected, so little was tested."""
-    for nth in range(len(run.episodes.copies) // 2 + 1):
-        end_at(run.episodes, VISIT, "rejected", status=400, has_effects=False, nth=nth)
+    for _ in range(len(run.episodes.copies) // 2 + 1):
+        end_at(run.episodes, VISIT, "rejected", status=400, has_effects=False)
     return {}
 
 
@@ -256,28 +249,3 @@ def retry_refused(run: EpisodeRun) -> Expected:
     """Nothing is asserted: a payment has left nothing, and its retry got 409."""
     end_at(run.episodes, PAYMENT, "rejected", status=409, has_effects=False)["retried"] = True
     return {}
-
-
-# An open episode widens the range of a total
-
-
-@of_requests(unknown=MAY_COME)
-def total_lacks_just_the_open_episode(run: EpisodeRun) -> Expected:
-    """Nothing is asserted: the revenue lacks one payment, and one episode may be under way."""
-    _leave_last_behind(run)
-    add_revenue(run.episodes, -700)
-    return {}
-
-
-@of_requests()
-def total_lacks_more_than_the_open_episode(run: EpisodeRun) -> Expected:
-    """The revenue lacks one cent more than the only episode that may be under way can add."""
-    _leave_last_behind(run)
-    return add_revenue(run.episodes, -701)
-
-
-@of_requests()
-def total_too_high_beside_an_open_episode(run: EpisodeRun) -> Expected:
-    """The revenue has a payment twice, which an episode that is only behind cannot explain."""
-    _leave_last_behind(run)
-    return add_revenue(run.episodes, 700)

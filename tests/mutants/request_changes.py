@@ -9,17 +9,15 @@ from tests.mutants.episode_changes import LINKS, SHARED, set_cells
 from tests.rundata import Row
 
 ORDER, PAYMENT, VISIT = range(3)  # the steps of `programs/cashier.http` that write
+_OF_LOAD = 110
 
 
 def chosen(data: EpisodeData, nth: int = 0) -> Row:
-    """An early episode of the load that has all steps, and exactly the effects of the standard."""
-    beginnings = data.standard["beginnings"]
-    if "chosen" not in vars(data):
-        counts = Counter(row["episode"] for row in data.effects)
-        load = (copy for copy in data.copies if copy["episode"] > 110 and not copy["ending"])
-        whole = (copy for copy in load if copy["length"] == len(beginnings) - 1)
-        data.chosen = [copy for copy in whole if counts[copy["episode"]] == len(beginnings[-1])]
-    return data.chosen[nth]
+    """An episode of the load whose steps are all acknowledged. The first ones are from before the fault."""
+    steps = len(data.standard["statuses"])
+    load = (copy for copy in data.copies if copy["episode"] >= _OF_LOAD)
+    whole = (copy for copy in load if copy["length"] == steps and not copy["ending"])
+    return sorted(whole, key=lambda copy: copy["began"])[nth]
 
 
 def at(copy: Row, cls: str, *outputs: str) -> Expected:
@@ -62,9 +60,9 @@ def take_effect(data: EpisodeData, copy: Row, steps: int, *, answered: int) -> N
         add_revenue(data, -700)
 
 
-def end_at(data: EpisodeData, step: int, ending: str, *, status: int = 0, has_effects: bool, nth: int = 0) -> Row:
-    """Let an episode end with a request that is not acknowledged; returns that episode."""
-    copy = chosen(data, nth)
+def end_at(data: EpisodeData, step: int, ending: str, *, status: int = 0, has_effects: bool) -> Row:
+    """Let the chosen episode end with a request that is not acknowledged; returns that episode."""
+    copy = chosen(data)
     copy.update(length=step + 1, numbers=copy["numbers"][: step + 1], ending=ending, status=status)
     take_effect(data, copy, step + has_effects, answered=step)
     return copy

@@ -25,6 +25,7 @@ from tests.mutants import (
     of_episode_scopes,
     of_episode_waits,
     of_episodes,
+    of_guarantees,
     of_histories,
     of_ids,
     of_infos,
@@ -37,6 +38,7 @@ from tests.mutants import (
     of_memberships,
     of_mirrors,
     of_models,
+    of_open_totals,
     of_order,
     of_overtaking,
     of_positions,
@@ -97,8 +99,10 @@ MODULES = (
     of_episode_scopes,
     of_episode_waits,
     of_calls,
+    of_guarantees,
     of_invariants,
     of_mirrors,
+    of_open_totals,
     of_overtaking,
     of_requests,
     of_responses,
@@ -107,7 +111,7 @@ MODULES = (
 _NUMBER = re.compile(r"\d+")
 _HEAD = """# Mutants
 
-Each mutant changes a recorded run of a real cluster (tests/mutants/runs) in one way. The verifiers must then find
+Each mutant changes a recorded run of a real cluster (in tests/mutants) in one way. The verifiers must then find
 exactly the classes and coordinates that the mutant names, and nothing else. `make mutants` judges them and writes this
 table. A mutant with "nothing" is a change that must not be taken for an anomaly. The counts are findings: one for a
 lost input, two for the copies of a duplicate.

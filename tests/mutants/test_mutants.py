@@ -34,6 +34,7 @@ COVERING = (
     *("episodes-lost-beside-a-held-row", "episodes-row-missing-after-64-s"),
     *("requests-unanswered-without-its-row", "requests-lost-before-another-response", "overtaking-ruled-out"),
     *("calls-charge-of-another-member", "invariants-row-gone", "mirrors-stale-record-last"),
+    *("requests-total-lacks-more-than-the-open-episode", "episodes-amount-that-no-repeats-add-up-to"),
     *("poison-passed-on-twice", "file-committed-twice", "batch-committed-twice", "acknowledged-commit-gone"),
     *("accepted-and-delivered-again", "locks-overlap", "start-offset-goes-back", "archived-too-early"),
     *("with-ids-stale-key-before-a-later-effect", "with-ids-row-without-an-id-beside-a-delete"),

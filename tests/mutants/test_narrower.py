@@ -9,7 +9,7 @@ import pytest
 from onceproof.harness.record import apis
 from onceproof.verifiers.checks import acknowledged, coordinator, protection
 from tests import packing
-from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded, same_transaction
+from tests.mutants.catalogue import ABORTS, EPISODE_RUNS, MUTANTS, ZOMBIE, pick, recorded, same_transaction
 from tests.mutants.narrower import narrowed
 from tests.mutants.run import Packs
 
@@ -145,6 +145,7 @@ def test_the_manual_lists_what_it_does_not_find_and_it_raises_no_false_alarm(spa
     expected = {name: each.make()[1] for name, each in MUTANTS.items()}
     harmless = (name for name, each in MUTANTS.items() if each.harmless and not (each.model or each.described))
     names = [*harmless, *(name for name in MUTANTS if CLASSES & set(expected[name]))]
+    names = [name for name in names if MUTANTS[name].run not in EPISODE_RUNS]  # no mutant can narrow their logs
     packs = Packs(tmp_path, names=names, change=lambda run: ended(narrowed(run)))
     found = {each.name: it.findings for pack in packs.each() for each, _, it in packs.judge(spark, pack)}
     assert {name: found[name] for name in names if found[name] and not expected[name]} == {}

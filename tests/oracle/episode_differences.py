@@ -116,9 +116,14 @@ class _Output:
             found.doubts.add("ends-otherwise")
         elif cls == "wrong-aggregate":
             found.as_if = "dropped" if self._known.issuperset(strange) else self._as_if(actual)
-            if not found.as_if and self._standard.guarantee(self._name) in _ALLOWS:
+            if not found.as_if and self._standard.guarantee(self._name) in _ALLOWS and not self._adds_repeats():
                 found.doubts.add("guarantee")
         return found
+
+    def _adds_repeats(self) -> bool:
+        """Whether a history with each step twice has moved each amount twice as far."""
+        end = self._standard.end_of(sorted([*range(self._length)] * 2))
+        return bool(end) and _moved([], on(self._name, map(tuple, end["effects"]))) == _moved([], self._wanted * 2)
 
     def _as_if(self, actual: list[Effect]) -> str:
         states = self._states[: self._length + 1]

@@ -18,12 +18,11 @@ def is_in_question(standard: Standard, difference: Difference) -> bool:
 
 
 class Doubts:
-    """`deleted` has the effects that the standard episode has lost, and `histories` the control run's ends."""
+    """`deleted` has the effects that the standard episode has lost."""
 
-    def __init__(self, standard: Standard, deleted: list[Effect], histories: list[Row]) -> None:
+    def __init__(self, standard: Standard, deleted: list[Effect]) -> None:
         self._standard = standard
         self._deleted = deleted
-        self._histories = histories
         self._unsteady = standard.compared(standard.stored.get("unsteady") or ())
 
     def of(
@@ -67,7 +66,7 @@ class Doubts:
         has_record = any(effect in actual and effect[0] not in standard.tables for effect in written)
         if not has_record or difference.cls == "phantom":
             return False
-        ends = [end for end in self._histories if sorted(end["history"][0]) == list(range(copy["length"]))]
+        ends = [end for end in standard.histories if sorted(end["history"][0]) == list(range(copy["length"]))]
         usual = sorted(on(difference.output, standard.beginnings[copy["length"]]))
         measured = [sorted(on(difference.output, standard.compared(end["effects"]))) for end in ends]
         return not measured or any(effects != usual for effects in measured)

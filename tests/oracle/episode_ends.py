@@ -21,13 +21,12 @@ class Fit:
     has_other_ending: bool = False
 
 
-def fit(standard: Standard, copy: Row, actual: list[Effect], histories: list[Row]) -> Fit:
-    """`histories` are the ends that the control run has measured."""
+def fit(standard: Standard, copy: Row, actual: list[Effect]) -> Fit:
     length = copy["length"]
     if not copy.get("ending"):
         return _with_endings(standard, actual, Fit(of_episode(standard, length, actual), {length}))
     found = _unacknowledged(standard, copy, [effect for effect in actual if effect[0] != LINKS])
-    found.differences += _unseen(standard, copy, found.lengths, histories)
+    found.differences += _unseen(standard, copy, found.lengths)
     return found
 
 
@@ -49,7 +48,7 @@ def _unacknowledged(standard: Standard, copy: Row, actual: list[Effect]) -> Fit:
     return Fit(of_episode(standard, length, actual), {length})
 
 
-def _unseen(standard: Standard, copy: Row, lengths: set[int], histories: list[Row]) -> Iterator[Difference]:
+def _unseen(standard: Standard, copy: Row, lengths: set[int]) -> Iterator[Difference]:
     last = copy["length"] - 1
     route = next(effect[0] for effect in standard.written_by(last) if effect[0] in standard.responses)
     if copy["ending"] == "rejected" and copy["retried"] and lengths == {last}:
@@ -59,8 +58,8 @@ def _unseen(standard: Standard, copy: Row, lengths: set[int], histories: list[Ro
         if copy["ending"] != "rejected" and (has_rows or copy["status"] != 500):
             continue  # a program that has forgotten the earlier call does not fail so
         steps = [step for step in range(last + 1) if step != earlier]
-        statuses = [end["statuses"][-1] for end in histories if end["history"][0] == steps]
-        if statuses in ([], [copy["status"]]):
+        end = standard.end_of(steps)
+        if end is None or end["statuses"][-1] == copy["status"]:
             yield Difference(route, "lost", steps={last}, doubts={"unanswered"})
 
 

@@ -27,18 +27,18 @@ class Outcome:
         rested_s: float = inf,
     ) -> None:
         self.copies = data.copies
-        self.standard = Standard(data.summary, scenario)
+        self.standard = Standard(data.summary, scenario, histories)
         self.totals = Totals(self.standard)
         self.effects = defaultdict[int, list[Effect]](list)
         for row in sorted(data.effects, key=lambda row: row["nth"]):
             self.effects[row["episode"]] += self.standard.compared([(row["output"], row["key"], row["content"])])
         self._unprocessed = unprocessed
         self._fits = {
-            copy["episode"]: episode_ends.fit(self.standard, copy, self.effects[copy["episode"]], list(histories))
+            copy["episode"]: episode_ends.fit(self.standard, copy, self.effects[copy["episode"]])
             for copy in self.copies
         }
         deleted = [effect for lost in self._fits[STANDARD].differences if not lost.extra for effect in lost.missing]
-        self._doubts = Doubts(self.standard, deleted, list(histories))
+        self._doubts = Doubts(self.standard, deleted)
         self._finality = Finality(self.standard, list(filter(self._is_complete, self.copies)), rested_s)
         self.differences = [difference for copy in self.copies for difference in self._of_copy(copy)]
         self.differences += self._of_totals()

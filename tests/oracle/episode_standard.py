@@ -3,7 +3,7 @@
 import json
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from decimal import Decimal
 from fnmatch import fnmatchcase
 
@@ -42,9 +42,13 @@ def without(effects: Iterable[Effect], others: Iterable[Effect]) -> list[Effect]
 
 
 class Standard:
-    """Steps count from 0, and `beginnings[n]` has the compared effects of n steps. `stored` has all else."""
+    """Steps count from 0, and `beginnings[n]` has the compared effects of n steps. `stored` has all else.
 
-    def __init__(self, summary: Row, scenario: Row) -> None:
+    `histories` are the ends that the control run has measured.
+    """
+
+    def __init__(self, summary: Row, scenario: Row, histories: Sequence[Row]) -> None:
+        self.histories = histories
         self.scenario = scenario
         self.promised = scenario.get("episodes") or {}
         self.waivers = scenario.get("effects", {}).get("waive", ())
@@ -72,6 +76,9 @@ class Standard:
 
     def is_consumed(self, output: str) -> bool:
         return any(output in stage["reads"] for stage in self.scenario["app"].get("stages", {}).values())
+
+    def end_of(self, steps: list[int]) -> Row | None:
+        return next((end for end in self.histories if end["history"][0] == steps), None)
 
     def written_by(self, step: int) -> list[Effect]:
         return [effect for effect in without(self.beginnings[step + 1], self.beginnings[step]) if effect[0] != LINKS]

@@ -35,7 +35,9 @@ class Totals:
                 found.as_if = "repeated" if surplus * step > 0 else "dropped"
             else:
                 found.doubts.add("ends-otherwise")
-            if self._may_lack(total, -surplus, episodes=len(doubts)) or (found.as_if == "repeated" and _exceed(doubts)):
+            may_exceed = {"ends-otherwise", "no-order"}.intersection(doubts)  # off the course of the standard
+            amounts_lacking = (-surplus, surplus) if may_exceed else (-surplus,)
+            if any(self._may_lack(total, amount, episodes=len(doubts)) for amount in amounts_lacking):
                 found.doubts.update(doubts)
             if not found.is_allowed_by(self._standard.guarantee(found.output)):
                 yield found
@@ -61,8 +63,3 @@ class Totals:
                 for name, amount in {_COUNT: 1, **amounts(effect)}.items():
                     sums[effect[0], words(effect), name] += count * amount
         return sums
-
-
-def _exceed(doubts: list[str]) -> bool:
-    """Whether an episode has left the course of the standard, and so may have more than its share."""
-    return bool({"ends-otherwise", "no-order"}.intersection(doubts))
