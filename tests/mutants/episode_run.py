@@ -82,6 +82,11 @@ class EpisodeRun:
         episodes = (RawEpisodes if is_raw else EpisodeData).read(folder / "tables" / "episodes")
         return cls(folder, (folder / "plan.json").read_text(), _read_lines(folder / "history.jsonl"), episodes)
 
+    def topic(self, output: str) -> str:
+        """The name that the topic of an output had on the cluster."""
+        partitions = json.loads((self.recorded / "tables" / "collect.json").read_text())["partitions"]
+        return next(partition["topic"] for partition in partitions if partition["topic"].endswith(output))
+
     def write(self, folder: Path) -> Path:
         """Write a run's folder; returns it."""
         shutil.copytree(self.recorded, folder, ignore=shutil.ignore_patterns("episodes"))

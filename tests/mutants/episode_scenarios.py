@@ -72,7 +72,6 @@ SCENARIOS = [
             "guarantee": "exactly-once",
             "transactional": False,
             "position": "group",
-            "names": "fixed",
         },
         "workload": {"workers": 1, "records": 90, "records_per_s": 15, "partitions": 2, "database": "postgresql"},
         "inputs": {"input": {"samples": f"{_PROGRAMS}/members.jsonl", "rename": ["key", "value.id"]}},

@@ -29,8 +29,8 @@ def _publish(run: EpisodeRun, *states: dict[str, str] | None, partition: int = 0
         changes.append({"key": _KEY, **place, "cells": cells and json.dumps(cells), "may_be_delete": may_be_delete})
 
 
-def _found(cls: str) -> Expected:
-    return {cls: {("output", -1, -1)}}
+def _found(run: EpisodeRun, cls: str) -> Expected:
+    return {cls: {(run.topic("output"), -1, -1)}}
 
 
 @of_mirrors()
@@ -61,7 +61,7 @@ def column_left_out(run: EpisodeRun) -> Expected:
 def row_without_a_record(run: EpisodeRun) -> Expected:
     """The table has a row that the topic has never had."""
     _store(run, _GOLD)
-    return _found("lost")
+    return _found(run, "lost")
 
 
 @of_mirrors()
@@ -69,14 +69,14 @@ def row_after_its_tombstone(run: EpisodeRun) -> Expected:
     """The table has a row whose last record deletes it."""
     _store(run, _GOLD)
     _publish(run, _GOLD, _DELETE)
-    return _found("lost")
+    return _found(run, "lost")
 
 
 @of_mirrors()
 def delete_missed(run: EpisodeRun) -> Expected:
     """The topic has a row that the table has not."""
     _publish(run, _GOLD)
-    return _found("phantom")
+    return _found(run, "phantom")
 
 
 @of_mirrors()
@@ -84,7 +84,7 @@ def stale_record_last(run: EpisodeRun) -> Expected:
     """An earlier record of a row has come again after the last one."""
     _store(run, _GOLD)
     _publish(run, _BASIC, _GOLD, _BASIC)
-    return _found("corrupted")
+    return _found(run, "corrupted")
 
 
 @of_mirrors(unknown="in several partitions, which have no order")
@@ -102,7 +102,7 @@ def stale_in_two_partitions(run: EpisodeRun) -> Expected:
     _store(run, _GOLD)
     _publish(run, _BASIC)
     _publish(run, _BASIC, partition=1)
-    return _found("corrupted")
+    return _found(run, "corrupted")
 
 
 @of_mirrors(unknown="and so may mean a delete")

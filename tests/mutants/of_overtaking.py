@@ -6,14 +6,14 @@ A gateway writes `placed` and `cancelled`, and a consumer of both writes the tab
 from functools import partial
 
 from tests.mutants.catalogue import OVERTAKING, Expected, mutant
-from tests.mutants.episode_changes import add_control, never_write, set_cells
+from tests.mutants.episode_changes import add_control, set_cells
 from tests.mutants.episode_run import EpisodeRun
 from tests.mutants.of_requests import OVERTAKEN, UNANSWERED
 from tests.mutants.request_changes import add_again, at, chosen, end_at, measure, remove, written_by
 from tests.rundata import Row
 
 _ORDER, _CANCELLATION, _OTHER_ORDER = range(3)
-_WITHOUT_TABLE = {"outputs": {"shipments": {"each": "0..1"}}}
+_WITHOUT_TABLE = {"effects": {"waive": {"shipments": "Without it, no row shows that an order is known."}}}
 of_overtaking = partial(mutant, OVERTAKING, prefix="overtaking-")
 
 
@@ -107,10 +107,8 @@ def duplicate(run: EpisodeRun) -> Expected:
 # A call that the program may have forgotten
 
 
-def _fail_cancellation(run: EpisodeRun, *, status: int = 500, has_rows: bool = False, alone: int = 0) -> None:
+def _fail_cancellation(run: EpisodeRun, *, status: int = 500, alone: int = 0) -> None:
     """Let a cancellation fail. The control run has sent one `alone`, and got that status, unless it is 0."""
-    if not has_rows:
-        never_write(run.episodes, "shipments")
     control = add_control(run)
     if alone:
         measure(control, [_CANCELLATION], 1, [], [alone])
@@ -148,5 +146,5 @@ def no_response_shows_no_forgetting(run: EpisodeRun) -> Expected:
 @of_overtaking()
 def not_forgotten_since_it_has_a_row(run: EpisodeRun) -> Expected:
     """Harmless: a cancellation got 500, and a table has its order."""
-    _fail_cancellation(run, has_rows=True)
+    _fail_cancellation(run)
     return {}

@@ -60,7 +60,10 @@ def judge(recorded: RunData | EpisodeRun, verdict: Verdict, *, unprocessed_input
         invariants.judge(raw, scenario, verdict, has_halted=_has_halted(events))
         may_hold_work = any(difference.doubts & _UNSETTLED for difference in run.differences)
         for mirror in raw.mirrors:
-            mirrors.judge(mirror, verdict, has_halted=_has_halted(events), may_hold_work=may_hold_work)
+            location = recorded.topic(mirror.about["topic"])
+            mirrors.judge(
+                mirror, verdict, location=location, has_halted=_has_halted(events), may_hold_work=may_hold_work
+            )
 
 
 def _judge_differences(verdict: Verdict, events: list[Row], run: Outcome, control: Outcome | None) -> None:

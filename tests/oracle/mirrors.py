@@ -9,7 +9,8 @@ from tests.oracle.case import Verdict
 _CLASSES = ("lost", "phantom", "corrupted")
 
 
-def judge(mirror: MirrorData, verdict: Verdict, *, has_halted: bool, may_hold_work: bool) -> None:
+def judge(mirror: MirrorData, verdict: Verdict, *, location: str, has_halted: bool, may_hold_work: bool) -> None:
+    """`location` is the name of the topic on the cluster."""
     topic = mirror.about["topic"]
     if mirror.about["obstacle"]:
         verdict.wonder("indeterminate", "mirror-obstacle", topic)
@@ -21,7 +22,7 @@ def judge(mirror: MirrorData, verdict: Verdict, *, has_halted: bool, may_hold_wo
     doubt = next((name for name, holds in doubts.items() if holds), "")
     for kind in _differences(mirror):
         if kind in _CLASSES and not doubt:
-            verdict.add(kind, topic, -1, -1)
+            verdict.add(kind, location, -1, -1)
         else:
             verdict.wonder("indeterminate", doubt or kind, topic)
 
