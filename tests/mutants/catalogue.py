@@ -13,16 +13,21 @@ from pathlib import Path
 
 from onceproof.verifiers.evidence.tables import TRANSACTION
 from tests.agreement import agree
+from tests.mutants.episode_run import EpisodeRun
 from tests.packing import Place
 from tests.rundata import Row, RunData
 
 RUNS = Path(__file__).parent / "runs"
+WHOLE_RUNS = Path(__file__).parent / "whole_runs"  # those of `EPISODE_RUNS`
 ZOMBIE, ABORTS, TOTALS, DELETES = "zombie", "aborts", "totals", "deletes"
 TWICE, BANK, CHAIN = "twice", "bank", "chain"
 # Runs of `application.py`. The last two have a model; the outputs of the first and the last one name no input.
 APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "app-each", "app-by-key"
 SHARE = "share"  # of `share_member.py`
 EPISODES = "episodes"  # of `shop.py`
+REQUESTS, OVERTAKING, MEMBERS = "requests", "overtaking", "members"  # of `programs/`
+EPISODE_RUNS = (REQUESTS, OVERTAKING, MEMBERS)  # each is an `EpisodeRun`, and the last one has raw outputs
+WITH_EPISODES = (EPISODES, *EPISODE_RUNS)
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -42,7 +47,7 @@ class Mutant:
     it is not the one that was recorded; `model`: the same of an application's table `[model]`; `described`: other keys
     of its description, where None takes one out; `alone`: no other can be in its folder, since what happened is a fact
     of the whole folder, or since its keys are made of partition and number, as the bank's; `unknown`: a part of the
-    reason for which nothing is asserted."""
+    reason for which nothing is asserted; `needs_spark`: it has episodes, but only a check on Spark can judge it."""
 
     name: str
     run: str
@@ -54,6 +59,7 @@ class Mutant:
     described: Row | None = None
     alone: bool = False
     unknown: str = ""
+    needs_spark: bool = False
 
     @property
     def harmless(self) -> bool:
@@ -70,7 +76,7 @@ class Mutant:
         name: str = scenario["workload"]["name"]
         return self.pipeline or name
 
-    def make(self) -> tuple[RunData, Expected]:
+    def make(self) -> tuple[RunData | EpisodeRun, Expected]:
         run = recorded(self.run)
         expected = self.change(run)
         if self.pipeline:
@@ -81,7 +87,7 @@ class Mutant:
             describe(run, self.model, self.described)
         if self.mode == "ledger":
             run.mode, run.inputs = "ledger", []
-        if self.name not in UNREAL:
+        if self.name not in UNREAL and self.run not in EPISODE_RUNS:
             agree(run)
         return run, expected
 
@@ -110,7 +116,9 @@ def _pickled(name: str) -> bytes:
 
 
 @cache
-def _recorded(name: str) -> RunData:
+def _recorded(name: str) -> RunData | EpisodeRun:
+    if name in EPISODE_RUNS:
+        return EpisodeRun.read(WHOLE_RUNS / name, is_raw=name == MEMBERS)
     return RunData.read(RUNS / name)
 
 
@@ -123,6 +131,7 @@ def mutant(
     described: Row | None = None,
     alone: bool = False,
     unknown: str = "",
+    needs_spark: bool = False,
     prefix: str = "",
 ) -> Callable[[Callable[[RunData], Expected]], Callable[[RunData], Expected]]:
     """Put a function into the catalogue; its docstring says what happened. `prefix` is put before its name."""
@@ -140,8 +149,9 @@ def mutant(
             pipeline=pipeline,
             model=model,
             described=described,
-            alone=alone or run in (BANK, EPISODES),
+            alone=alone or run in (BANK, *WITH_EPISODES),
             unknown=unknown,
+            needs_spark=needs_spark,
         )
         return change
 

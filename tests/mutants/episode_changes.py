@@ -4,8 +4,8 @@ An episode has three orders: tea for 100 cents and jam for 250 by one customer, 
 """
 
 import json
+import pickle
 from collections import Counter
-from copy import deepcopy
 
 from tests.episode_data import EpisodeData
 from tests.mutants.catalogue import Expected
@@ -72,6 +72,16 @@ def lose_record(data: EpisodeData, item: str, episode: int = BURST) -> Expected:
     return found("lost", "output", episode)
 
 
+def lose_row(data: EpisodeData, table: str, text: str, episode: int = BURST) -> Expected:
+    data.effects.remove(effect(data, table, text, episode))
+    return found("lost", table, episode)
+
+
+def hold_in_outbox(data: EpisodeData, item: str) -> None:
+    lose_record(data, item)
+    set_cells(effect(data, "outbox", item), {"sent": "0"})
+
+
 def leave_receipt_in_outbox(data: EpisodeData, episode: int = BURST) -> None:
     effect(data, LINKS, "output", episode)["content"] = json.dumps({"outbox.receipt": "outbox"})
 
@@ -107,6 +117,7 @@ def never_write(data: EpisodeData, *outputs: str) -> None:
     standard["beginnings"] = [[row for row in effects if row[0] not in gone] for effects in standard["beginnings"]]
     if "revenue" in outputs:
         standard.update(shared_before=[], shared_after=[], shared_outputs=[])
+        standard["shared_between"] = [[] for _ in standard.get("shared_between", ())]
 
 
 def ignore_oil(data: EpisodeData) -> None:
@@ -120,9 +131,19 @@ def ignore_oil(data: EpisodeData) -> None:
 
 def add_control(run: RunData) -> EpisodeData:
     """Add a control run with the episodes that the run has so far."""
-    run.control = deepcopy(run.episodes)
+    run.control = pickle.loads(pickle.dumps(run.episodes))  # faster than a deep copy
     remove_repeats(run.control)
     return run.control
+
+
+def measure_twice(control: EpisodeData, *, cents: tuple[int, int]) -> None:
+    """Let a control run show the totals of the two customers if each order comes twice."""
+    usual = [effect for effect in control.standard["beginnings"][-1] if effect[0] == "totals"]
+    totals = [
+        [output, key, json.dumps(json.loads(content) | {"cents": str(amount)})]
+        for (output, key, content), amount in zip(usual, cents, strict=True)
+    ]
+    control.standard["ends"] = [{"history": [[0, 0, 1, 1, 2, 2], 6], "effects": totals, "statuses": [], "withheld": []}]
 
 
 def end_calmly(run: RunData, episodes: int) -> None:
@@ -132,6 +153,15 @@ def end_calmly(run: RunData, episodes: int) -> None:
     for nth, copy in enumerate(copies, episodes - len(copies)):
         copy["began"] = over + (nth + 0.5) / 1000
         copy["ended"] = copy["began"] + 0.0001
+
+
+def cut_wait_short(run: RunData, *, rested_s: float) -> None:
+    """Let the last wait end when the outputs have not changed for so long."""
+    add_event(run, "noted", fault="", what="wait-cut-short", data={"rested_s": rested_s})
+
+
+def add_event(run: RunData, kind: str, **fields: object) -> None:
+    run.events.append({"at": run.events[-1]["at"], "source": "nemesis", "event": kind, **fields})
 
 
 def of_load(run: RunData) -> int:

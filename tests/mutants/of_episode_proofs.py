@@ -13,16 +13,12 @@ from tests.mutants.episode_changes import (
     move_revenue,
     never_write,
     of_load,
-    remove_repeats,
-    repeat_record,
     set_first_totals,
     set_total,
 )
-from tests.mutants.of_episodes import TOPIC_EXACTLY_ONCE, of_episodes
+from tests.mutants.of_episodes import of_episodes
 from tests.rundata import RunData
 
-_TOPIC_AT_MOST_ONCE = {"outputs": {"output": {"guarantee": "at-most-once"}}}
-_TABLES_AT_LEAST_ONCE = {"app": {"guarantee": "at-least-once"}}
 _NO_CONTROL = "no control run"
 _DIFFER_ANYWAY = "differ without any fault;"
 
@@ -107,11 +103,24 @@ def control_with_other_effects(run: RunData) -> Expected:
 
 @of_episodes(unknown=_DIFFER_ANYWAY)
 def control_with_another_step(run: RunData) -> Expected:
-    """Nothing is asserted: the control run agrees with its own standard, which does not move the revenue."""
-    never_write(run.episodes)
+    """Nothing is asserted: the revenue is wrong, and the standard of the control run does not move it."""
     never_write(add_control(run), "revenue")
-    set_total(run.episodes, 100)
+    move_revenue(run.episodes, -250)
     return {}
+
+
+@of_episodes()
+def control_with_another_step_elsewhere(run: RunData) -> Expected:
+    """A total lacks an order, and the standard of the control run differs only in the revenue."""
+    never_write(add_control(run), "revenue")
+    return set_total(run.episodes, 100)
+
+
+@of_episodes()
+def control_differs_elsewhere(run: RunData) -> Expected:
+    """A record is missing, and the control run has only a wrong total."""
+    set_total(add_control(run), 100, PACED)
+    return lose_record(run.episodes, "oil")
 
 
 @of_episodes()
@@ -130,6 +139,13 @@ def standard_has_moved(run: RunData) -> Expected:
     return {}
 
 
+@of_episodes()
+def standard_has_moved_elsewhere(run: RunData) -> Expected:
+    """A total is exactly what a repeat gives, and the standard episode differs only on the topic."""
+    lose_record(run.episodes, "oil", STANDARD)
+    return set_total(run.episodes, 600)
+
+
 @of_episodes(unknown=_DIFFER_ANYWAY)
 def differs_without_a_fault(run: RunData) -> Expected:
     """Nothing is asserted: a total is wrong in a run in which no fault has begun."""
@@ -144,7 +160,7 @@ def independent(run: RunData) -> Expected:
     return set_total(run.episodes, 100)
 
 
-# Questions, waivers and guarantees
+# Questions and waivers
 
 
 @of_episodes(
@@ -191,72 +207,24 @@ def control_differs_in_a_waived_table(run: RunData) -> Expected:
     return expected
 
 
-@of_episodes(described=_TABLES_AT_LEAST_ONCE)
-def repeat_allowed_in_tables(run: RunData) -> Expected:
-    """Harmless: at-least-once tables have an order twice."""
-    set_total(run.episodes, 600)
-    move_revenue(run.episodes, 250)
-    return {}
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE | TOPIC_EXACTLY_ONCE)
-def repeat_allowed_only_in_tables(run: RunData) -> Expected:
-    """An order is twice in an at-least-once table, and on an exactly-once topic."""
-    remove_repeats(run.episodes)
-    set_total(run.episodes, 600)
-    return repeat_record(run.episodes, "jam")
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE)
-def step_dropped_at_least_once(run: RunData) -> Expected:
-    """An at-least-once total lacks an order."""
-    add_control(run)
-    return set_total(run.episodes, 100)
-
-
-@of_episodes(described=_TABLES_AT_LEAST_ONCE, unknown="what the output's guarantee allows")
-def amount_unexplained(run: RunData) -> Expected:
-    """Nothing is asserted: an at-least-once total is too high, by an amount that no order has."""
-    add_control(run)
-    set_total(run.episodes, 351)
-    return {}
-
-
-@of_episodes(described=_TOPIC_AT_MOST_ONCE)
-def loss_allowed(run: RunData) -> Expected:
-    """Harmless: an at-most-once topic lacks a record."""
-    remove_repeats(run.episodes)
-    lose_record(run.episodes, "tea")
-    return {}
-
-
-@of_episodes(described=_TOPIC_AT_MOST_ONCE)
-def repeat_at_most_once(run: RunData) -> Expected:
-    """An at-most-once topic lacks one record, and has another one twice."""
-    add_control(run)
-    remove_repeats(run.episodes)
-    lose_record(run.episodes, "tea")
-    return repeat_record(run.episodes, "oil")
-
-
 # Standards that prove nothing
 
 
-@of_episodes(unknown="before the effects of the samples were measured")
+@of_episodes(unknown="before the effects of the samples were measured", needs_spark=True)
 def standard_not_measured(run: RunData) -> Expected:
     """Nothing is asserted: the run has stored no episodes."""
     run.episodes = None
     return {}
 
 
-@of_episodes(unknown="has no effect that this run can compare")
+@of_episodes(unknown="has no effect that this run can compare", needs_spark=True)
 def standard_without_effects(run: RunData) -> Expected:
     """Nothing is asserted: all episodes agree, since none has an effect."""
     never_write(run.episodes, "output", "totals", "outbox", "revenue")
     return {}
 
 
-@of_episodes(unknown="the samples have no effect in output")
+@of_episodes(unknown="the samples have no effect in output", needs_spark=True)
 def output_unreached(run: RunData) -> Expected:
     """Nothing is asserted: no episode has a record on the described topic."""
     never_write(run.episodes, "output")
@@ -270,7 +238,7 @@ def only_a_shared_total(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown="sample 3 caused nothing")
+@of_episodes(unknown="sample 3 caused nothing", needs_spark=True)
 def sample_without_effect(run: RunData) -> Expected:
     """Nothing is asserted: the third sample causes nothing."""
     never_write(run.episodes, "revenue")
