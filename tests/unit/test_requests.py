@@ -28,7 +28,7 @@ from onceproof.suite.drafting import built_in_database, draft
 from onceproof.suite.drafting.offers import Offers
 from onceproof.suite.drafting.start import Start
 from onceproof.verifiers.causes import attribution
-from onceproof.verifiers.evidence.episode_calls import first_program
+from onceproof.verifiers.evidence.episode_calls import first_program, is_handed_on
 from onceproof.workloads.episodes import script
 from onceproof.workloads.episodes.http_callee import HttpCallee
 from onceproof.workloads.request_files.refusals import FILE_BYTES_MAX, REQUESTS_MAX
@@ -281,6 +281,22 @@ def test_on_a_loop_the_first_program_is_the_one_whose_inputs_are_right(in_folder
     assert first_program(pipeline_of(stages=LOOP), differences) == program
 
 
+@pytest.mark.parametrize(
+    ("arrived", "lacking", "expected"),
+    [
+        (["placed"], "paid", True),
+        (["placed"], "mail-api", True),
+        ([], "mail-api", False),
+        ([], "placed", False),
+        (["paid", "reserved"], "placed", False),
+    ],
+)
+def test_a_request_is_handed_on_once_a_consumer_that_may_write_the_output_has_its_record(
+    in_folder, arrived, lacking, expected
+):
+    assert is_handed_on(pipeline_of(stages=LOOP), arrived, lacking) is expected
+
+
 def test_a_request_that_has_left_nothing_on_a_loop_was_lost_where_it_came_in(in_folder, tmp_path):
     differences = [Difference(output=output, cls="lost") for output in ("placed", "paid", "reserved")]
     assert first_program(pipeline_of(stages=LOOP), differences, has_left_nothing=True) == "orders"
@@ -360,7 +376,9 @@ CAUSES = [
     ("dual-write", "lost", {}, {"is_topic": False}),
     ("dual-write", "lost", {**UNANSWERED, "outbox": "orders"}, {"outcome": "acknowledged"}),
     ("dual-write", "phantom", {**UNANSWERED, "stored": []}, REJECTED),
+    ("dual-write", "lost", {"handed_on": False}, {"handed_on": True}),
     ("outbox-marked-before-send", "lost", {"outbox": "outbox"}, {"outbox": ""}),
+    ("outbox-marked-before-send", "lost", {"outbox": "outbox", "handed_on": False}, {"handed_on": True}),
     ("response-before-write", "lost", {"stored": []}, UNANSWERED),
     ("retry-not-idempotent", "duplicate", {"retried": True}, {"retried": False}),
     ("rejected-with-effect", "phantom", REJECTED, {"outcome": "answered with 503"}),

@@ -16,6 +16,11 @@ def explained(finding: Finding, fits: Callable[[Request], object], says: Callabl
     return Episode(says(requests[0]), [], [])
 
 
+def lacks_own_record(request: Request) -> bool:
+    """Return whether a request has its rows, and lacks a record that no consumer of its other records has to write."""
+    return bool(request["is_topic"] and request["stored"] and not request.get("handed_on"))
+
+
 def in_words(request: Request) -> str:
     """Return a request with its outcome."""
     return f"a copy of sample {request['step']} ({request['outcome']})"

@@ -41,6 +41,16 @@ def facts(
     }
 
 
+def is_handed_on(pipeline: Pipeline, arrived: Collection[str], output: str) -> bool:
+    """Return whether a request's records have reached a consumer that may be the one to write this output.
+
+    `arrived` has the outputs in which the request has left all that it should.
+    """
+    consumers = [stage for stage in pipeline.stages if not stage.serves and set(stage.reads).intersection(arrived)]
+    writers = [stage for stage in pipeline.stages if output in stage.writes]
+    return any(stage in consumers for stage in writers) if writers else bool(consumers)
+
+
 def _holds(row: Effect, record: Effect) -> bool:
     """Return whether one column of a row has the whole value of a record."""
     value = {path.removeprefix("value"): text for path, text in record.cells.items() if path.startswith("value")}

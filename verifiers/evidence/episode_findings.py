@@ -135,6 +135,9 @@ class _Teller:
                 differing = {other.output for other in (difference, *others)}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
                 sample["request"]["left_nothing"] = self._has_left_nothing(copy)
+                written = {effect.output for effect in self._standard.added_by(sample["request"]["step"] - 1)}
+                is_handed_on = episode_calls.is_handed_on(self._tables.pipeline, written - differing, difference.output)
+                sample["request"]["handed_on"] = is_handed_on
             if program := self._first_program(copy):
                 sample["program"] = program
             retried = " A request was sent again." if copy.retried else ""

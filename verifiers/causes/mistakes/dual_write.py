@@ -3,7 +3,7 @@
 INSERT order 41; COMMIT; the process is killed; the event is never sent
 """
 
-from onceproof.verifiers.causes.damaged_requests import Request, explained, in_words
+from onceproof.verifiers.causes.damaged_requests import Request, explained, in_words, lacks_own_record
 from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
 
 
@@ -12,7 +12,7 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
         if finding.cls == "phantom":
             return bool(request["is_topic"] and not request["outcome"].startswith("rejected"))
         may_have_relay = request["outbox"] and request["outcome"] == "acknowledged"  # no response waits for a relay
-        return bool(request["is_topic"] and request["stored"] and not may_have_relay)
+        return lacks_own_record(request) and not may_have_relay
 
     def says(request: Request) -> str:
         topic = finding.samples[0]["topic"]

@@ -3,7 +3,7 @@
 UPDATE outbox SET sent = true; COMMIT; the send fails, and nothing tries again
 """
 
-from onceproof.verifiers.causes.damaged_requests import Request, explained, in_words
+from onceproof.verifiers.causes.damaged_requests import Request, explained, in_words, lacks_own_record
 from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
 
 
@@ -16,7 +16,7 @@ def _finding(_run: Run, finding: Finding) -> Episode | None:
 
     if not any(sample.get("request", {}).get("outcome") == "acknowledged" for sample in finding.samples):
         return None  # the responses have waited for the send
-    return explained(finding, lambda request: request["is_topic"] and request["stored"] and request["outbox"], says)
+    return explained(finding, lambda request: lacks_own_record(request) and request["outbox"], says)
 
 
 MISTAKE = Mistake(
