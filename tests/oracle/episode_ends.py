@@ -14,11 +14,12 @@ from tests.rundata import Row
 
 @dataclass
 class Fit:
-    """`lengths` are the numbers of steps that may have taken effect."""
+    """`lengths` are the numbers of steps that may have taken effect. Those in `undone` have reported a failure."""
 
     differences: list[Difference]
     lengths: set[int]
     has_other_ending: bool = False
+    undone: tuple[int, ...] = ()
 
 
 def fit(standard: Standard, copy: Row, actual: list[Effect]) -> Fit:
@@ -86,7 +87,7 @@ def _with_failed_call(standard: Standard, actual: list[Effect], found: Fit, repo
     if len({effect in actual for effect in written}) > 1:
         return found
     left = [other for other in found.differences if other.cls == "duplicate" or other.steps != {step}]
-    return Fit(left, found.lengths)
+    return Fit(left, found.lengths, undone=() if set(written) <= set(actual) else (step,))
 
 
 def _is_marked(standard: Standard, effect: Effect) -> bool:

@@ -68,9 +68,10 @@ class Outcome:
         has_other_endings = any(fit.has_other_ending for fit in self._fits.values())
         if has_other_endings and self.standard.promised.get("invariants"):
             return []
-        lengths = [max(self._fits[copy["episode"]].lengths) for copy in self.load]
+        fits = [self._fits[copy["episode"]] for copy in self.load]
+        done = [step for fit in fits for step in range(max(fit.lengths)) if step not in fit.undone]
         doubts = list(filter(None, map(self._why_open, self.copies)))
-        found = list(self.totals.differences(self.effects[SHARED], lengths, doubts))
+        found = list(self.totals.differences(self.effects[SHARED], done, doubts))
         for difference in found:
             if is_in_question(self.standard, difference):
                 difference.doubts.add("output-in-question")

@@ -22,12 +22,12 @@ class Totals:
         first, *_, last = self._moments
         self.steps = {total: last[total] - first[total] for total in {*first, *last} if last[total] != first[total]}
 
-    def differences(self, shared: list[Effect], lengths: list[int], doubts: list[str]) -> Iterator[Difference]:
-        """`lengths` has the steps that took effect in each episode of the load, and `doubts` one for each open one."""
+    def differences(self, shared: list[Effect], done: list[int], doubts: list[str]) -> Iterator[Difference]:
+        """`done` has each step of the load that has taken effect, and `doubts` one for each open episode."""
         final = self._sums((effect, 1) for effect in shared)
         for total in {*self._moments[-1], *final}:
             step = self.steps.get(total, 0)
-            surplus = final[total] - self._moments[-1][total] - sum(self._moved(total, length) for length in lengths)
+            surplus = final[total] - self._moments[-1][total] - sum(self._moved(total, step) for step in done)
             if not surplus:
                 continue
             found = Difference(total[0], "wrong-aggregate")
@@ -42,10 +42,9 @@ class Totals:
             if not found.is_allowed_by(self._standard.guarantee(found.output)):
                 yield found
 
-    def _moved(self, total: Any, length: int) -> Any:
-        if length == self._standard.steps or not self._standard.has_calls:
-            return self.steps.get(total, 0)
-        return self._moments[length][total] - self._moments[0][total]
+    def _moved(self, total: Any, step: int) -> Any:
+        """Without calls only a whole episode is measured, so its first step stands for all."""
+        return self._moments[step + 1][total] - self._moments[step][total] if step + 1 < len(self._moments) else 0
 
     def _may_lack(self, total: Any, amount: Any, *, episodes: int) -> bool:
         """Only a standard with calls says what single steps move, and so how much an open episode may lack."""
