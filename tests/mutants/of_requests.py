@@ -249,3 +249,11 @@ def retry_refused(run: EpisodeRun) -> Expected:
     """Nothing is asserted: a payment has left nothing, and its retry got 409."""
     end_at(run.episodes, PAYMENT, "rejected", status=409, has_effects=False)["retried"] = True
     return {}
+
+
+@of_requests()
+def unanswered_part_of_a_batch_beside_a_total(run: EpisodeRun) -> Expected:
+    """Harmless: a visit got no response and has one of its records, and only payments move the shared revenue."""
+    copy = end_at(run.episodes, VISIT, "unknown", has_effects=True)
+    remove(run.episodes, written_by(run.episodes, copy, VISIT, "clicks")[1:])
+    return {}

@@ -143,3 +143,11 @@ def read_fails(run: EpisodeRun) -> Expected:
     """Nothing is asserted: the API says 503 about an order."""
     _answer_read(run, {"status": "503 Service Unavailable"})
     return {}
+
+
+@of_requests(described=_DECLINES)
+def listed_failure_beside_a_total(run: EpisodeRun) -> Expected:
+    """Harmless: a payment reports a failure that the description lists, and has left nothing, also in the revenue."""
+    _respond_declined(run)
+    lose_payment(run)
+    return {}
