@@ -53,7 +53,9 @@ class Batches:
         """Return whether a call only adds records to one topic, and would add the same ones if it came again."""
         written = (*self._standard.added_by(step), *self._standard.removed_by(step))
         stored = [effect for effect in written if effect.output not in self._standard.responses]
-        if len({effect.output for effect in stored}) != 1 or self._standard.emptied or self._standard.shares_rows:
+        if len({effect.output for effect in stored}) != 1 or self._standard.emptied:
+            return False
+        if self._standard.may_move_shared([step]):
             return False
         return not any(GENERATED_ID in effect.content for effect in stored)
 

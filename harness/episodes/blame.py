@@ -72,7 +72,7 @@ class Blame:
 
     def objection(self, difference: Difference | SharedDifference) -> Objection:
         """Return why no fault can be blamed for a difference; empty if one must be."""
-        is_steady = isinstance(difference, Difference) and difference.output not in self._unsteady
+        is_steady = difference.output not in self._unsteady
         if self._promises.independent or (is_steady and difference.is_repeat):
             return ""
         if self._varying is not None:

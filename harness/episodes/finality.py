@@ -150,7 +150,7 @@ class Finality:
 
     def _retries(self, episode: int) -> Iterator[tuple[Effect, int, int]]:
         """Yield the records of an episode in topics for retries, each with its partition and offset."""
-        effects = self._effects.of_episodes.get(episode, ()) if self._promises.retry_topics else ()
+        effects = self._effects.of_episodes.get(episode, ()) if self._promises.retry_topics else ()  # speed
         places = iter(self._effects.places.get(episode, ()))
         for effect in effects:
             partition, offset = next(places, None) or (0, 0)

@@ -147,9 +147,9 @@ class Matcher:
             for difference in differences
             if difference.output in self._standard.responses and self._promises.marks_ending(*difference.pairs()[0])
         ]
-        if not reports or self._standard.shares_rows:
-            return differences
         failed = {step for report in reports for step in report.steps}
+        if not reports or self._standard.may_move_shared(range(min(failed, default=0), copy.length)):
+            return differences  # no run has shown what a failure does to a total, such as one of attempts
         left = [difference for difference in differences if difference not in reports]
         for step in failed:
             losses = [difference for difference in left if difference.is_loss_of(step)]

@@ -75,6 +75,13 @@ class Standard:
         """Whether episodes change anything that they share."""
         return bool(self.shared_outputs)
 
+    def may_move_shared(self, steps: Iterable[int]) -> bool:
+        """Return whether one of these steps changes anything that episodes share, or that was not measured."""
+        moments = [dict(shared) for shared in (self.shared_before, *self.shared_between, self.shared_after)]
+        if len(moments) != self.steps + 1:
+            return self.shares_rows
+        return any(moments[step] != moments[step + 1] for step in steps)
+
     @property
     def allows_short_episodes(self) -> bool:
         """Whether it is known what an episode that ends early must leave."""

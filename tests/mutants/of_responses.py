@@ -145,9 +145,9 @@ def read_fails(run: EpisodeRun) -> Expected:
     return {}
 
 
-@of_requests(described=_DECLINES)
-def listed_failure_beside_a_total(run: EpisodeRun) -> Expected:
-    """Harmless: a payment reports a failure that the description lists, and has left nothing, also in the revenue."""
+@of_requests(described=_DECLINES, unknown=_OTHER_RESPONSE)
+def listed_failure_of_a_call_that_moves_a_total(run: EpisodeRun) -> Expected:
+    """Nothing is asserted: a payment reports a listed failure, and no run has shown what that does to the revenue."""
     _respond_declined(run)
     lose_payment(run)
     return {}

@@ -80,11 +80,13 @@ def _with_endings(standard: Standard, actual: list[Effect], found: Fit) -> Fit:
 
 
 def _with_failed_call(standard: Standard, actual: list[Effect], found: Fit, report: Effect) -> Fit:
-    """A call that reports a failure may have all of its effects or none. Anything else is another response."""
+    """A call that reports a failure may have all of its effects or none, unless a total depends on it."""
     [of_report] = (difference for difference in found.differences if report in difference.extra)
     [step] = of_report.steps
     written = without(standard.written_by(step), on(report[0], standard.written_by(step)))
-    if len({effect in actual for effect in written}) > 1:
+    moments = [standard.stored["shared_before"], *standard.stored["shared_between"], standard.stored["shared_after"]]
+    moves_a_total = any(sorted(later) != sorted(moments[step]) for later in moments[step:])
+    if moves_a_total or len({effect in actual for effect in written}) > 1:
         return found
     left = [other for other in found.differences if other.cls == "duplicate" or other.steps != {step}]
     return Fit(left, found.lengths, undone=() if set(written) <= set(actual) else (step,))

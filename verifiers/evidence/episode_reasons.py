@@ -83,7 +83,7 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
         code="other-ending",
         says="the response to a request differs, so it may not be acknowledged; if a field of the response reports a "
         'failure, list its value in [episodes.endings], as in "api POST /orders.body.error" = ["*"]; waive a field of '
-        "the response only if it reports none",
+        "the response only if it reports none; a listed failure stays open if its request changes a shared total",
     ),
     "differs": Reason(
         kind="indeterminate",
