@@ -78,10 +78,10 @@ class Masking:
             return self._with_last_token(text, traces) or self._masked_time(text) or text
         return _SPECIAL.sub(lambda found: self._replacement(found, traces), text)
 
-    def signature(self, text: str, traces: Traces) -> tuple[str, list[str]]:
+    def outline(self, text: str, traces: Traces) -> tuple[str, list[str]]:
         r"""Return a whole JSON text with what `mask` would replace between \0 and \1, and the replaced values.
 
-        The signature also shows the kind of each value, and which of them are equal.
+        The outline also shows the kind of each value, and which of them are equal.
         """
         replaced: list[str] = []
 

@@ -1,9 +1,9 @@
 """Make items of JSON texts without parsing most of them. This only saves time: `Flattener` says what an item is.
 
-    {"key":"c-312000016","event":"fcc9e97f-…"}      both have the signature {"key":"c-‹1›","event":"<id>"}
+    {"key":"c-312000016","event":"fcc9e97f-…"}      both have the outline {"key":"c-‹1›","event":"<id>"}
     {"key":"c-312000080","event":"0b1d77a2-…"}
 
-The first text with a signature is flattened. Its item becomes the template for the others only if it shows that all
+The first text with an outline is flattened. Its item becomes the template for the others only if it shows that all
 the replaced values have vanished from the cells, and that each generated id is one of them.
 """
 
@@ -43,15 +43,15 @@ class Templates:
         if "\\" in text and _HIDES_A_NEIGHBOUR.search(text):
             return self._flatten(text)
         traces = Traces()
-        signature, replaced = self._masking.signature(text, traces)
+        outline, replaced = self._masking.outline(text, traces)
         if len(traces.episodes) > 1:
             return self._flatten(text)
-        template = self._templates.get(signature)
+        template = self._templates.get(outline)
         if template is None:
             item = self._flatten(text)
-            if signature not in self._templates and len(self._templates) < _TEMPLATES_MAX:
-                is_exact = not _IN_A_NUMBER.search(signature)
-                self._templates[signature] = _template(item, replaced, traces) if is_exact else None
+            if outline not in self._templates and len(self._templates) < _TEMPLATES_MAX:
+                is_exact = not _IN_A_NUMBER.search(outline)
+                self._templates[outline] = _template(item, replaced, traces) if is_exact else None
             return item
         key, cells, has_episode, ids = template
         episodes = frozenset(traces.episodes) if has_episode else _NO_EPISODE
@@ -60,7 +60,7 @@ class Templates:
 
 
 def _template(item: Item, replaced: Sequence[str], traces: Traces) -> _Template | None:
-    """Return the template of an item; None if another text with its signature could have other cells."""
+    """Return the template of an item; None if another text with its outline could have other cells."""
     shown = "\n".join(f"{path}\n{text}" for path, text in item.cells.items())
     if any(value in shown for value in replaced) or not item.episodes <= traces.episodes:
         return None

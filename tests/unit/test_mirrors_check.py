@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from onceproof.harness.episodes import evidence
+from onceproof.harness.episodes.differences import Doubted
 from onceproof.harness.episodes.mirrors import mirror
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.record.events import Stalled
@@ -17,7 +18,7 @@ from tests.unit.test_mirrors import ANN, CASES, mirror_of, plain
 def judge(spark, tmp_path, monkeypatch):
     def judged(found, *, event=None, doubt=""):
         mirror.write(tmp_path / evidence.OF_RUN / mirror.FOLDER / "0", found)
-        outcome = Outcome(damages=(), shared=[SimpleNamespace(doubt=doubt)], allowed={})
+        outcome = Outcome(damages=(), shared=[Doubted(doubts=frozenset([doubt] if doubt else []))], allowed={})
         monkeypatch.setattr(mirrors.episodes, "of_run", lambda _: SimpleNamespace(outcome=outcome))
         events = SimpleNamespace(first=lambda kind: kind is event)
         plan = SimpleNamespace(faults=())
