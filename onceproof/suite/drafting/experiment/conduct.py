@@ -162,9 +162,8 @@ class Experimenter:
         while len(self._search.tried) < (_TRIALS_MAX if time.monotonic() < deadline else _TRIALS_MIN):
             if (fields := self._search.next(self._candidates)) is None:
                 return
-            self._say(
-                f"trying copies with new values in {words.listed(sorted({path for _, path in fields})) or 'no field'}"
-            )
+            renamed = words.listed(sorted({path for _, path in fields}))
+            self._say(f"trying copies with new values in {renamed}" if renamed else "trying unchanged copies")
             try:
                 found = self._try_both_modes(fields)
             except (WorkloadError, DeadlineError) as error:
