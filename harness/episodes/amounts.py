@@ -28,6 +28,16 @@ def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
     return {name: amount for name, amount in rounded.items() if amount}
 
 
+def moves_by_step(states: Sequence[Sequence[Effect]]) -> list[Moves]:
+    """Return the moves of each step. `states` has an output after no step, after one, and so on."""
+    return [moves(before, after) for before, after in pairwise(states)]
+
+
+def without_amounts(effects: Sequence[Effect]) -> set[Effect]:
+    """Return what these effects have apart from their amounts."""
+    return {effect.without_amounts() for effect in effects}
+
+
 def in_fields(of_step: Moves, moved: Moves) -> Moves:
     """Return the moves of a step in the fields that have moved. Beside a sum, a row may have numbers that are set."""
     fields = {path for _, path in moved}
@@ -61,9 +71,8 @@ def steps_alike(steps: Sequence[int], states: Sequence[Sequence[Effect]]) -> tup
 
 def have_only_risen(difference: Difference) -> bool:
     """Return whether effects differ only in numbers that are higher, as a count of attempts does."""
-    expected, actual = (
-        {effect.without_amounts() for effect in some} for some in (difference.missing, difference.extra)
-    )
+    expected = without_amounts(difference.missing)
+    actual = without_amounts(difference.extra)
     has_risen = all(move > 0 for move in moves(difference.missing, difference.extra).values())
     return bool(difference.fields) and expected == actual and has_risen
 
@@ -95,7 +104,7 @@ def can_give(moved: Decimal, of_steps: Sequence[Decimal], happened: Happened) ->
 
 def counts_writes(states: Sequence[Sequence[Effect]]) -> set[str]:
     """Return the fields that each of several steps raises by 1, in rows that have further data."""
-    of_steps = [move for before, after in pairwise(states) for move in moves(before, after).items()]
+    of_steps = [move for of_step in moves_by_step(states) for move in of_step.items()]
     rows = [row for state in states for row in state if row.key and len(row.cells) > len(row.key_cells) + 1]
     counting = {path for row in rows for path, amount in row.amounts.items() if amount > 1}
     return counting - {path for (_, path), move in of_steps if move != 1}

@@ -10,7 +10,6 @@ A history in which each step comes twice shows whether it does. An average or a 
 from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
-from itertools import pairwise
 
 from onceproof.harness.episodes import amounts, histories, sums
 from onceproof.harness.episodes.differences import Difference, Happened
@@ -29,9 +28,8 @@ def apply(
     If its output keeps a state, `states` has that after no step of its episode, after one, and so on.
     """
     allowed = _ALLOWS.get(promises.guarantee(difference.output))
-    expected, actual = (
-        {effect.without_amounts() for effect in some} for some in (difference.missing, difference.extra)
-    )
+    expected = amounts.without_amounts(difference.missing)
+    actual = amounts.without_amounts(difference.extra)
     keeps_words = actual >= expected if allowed == "repeated" else actual <= expected
     if difference.happened == allowed:
         is_explained = keeps_words or allowed == "dropped"
@@ -44,7 +42,7 @@ def apply(
     if states is None or not (moved and keeps_words and actual <= expected):
         return difference.in_doubt("guarantee")
     # A step need not be atomic, so each amount may have had it another number of times.
-    of_steps = [amounts.moves(before, after) for before, after in pairwise(states)]
+    of_steps = amounts.moves_by_step(states)
     are_given = {
         amounts.can_give(amount, [of_step.get(name, Decimal()) for of_step in of_steps], allowed)
         for name, amount in moved.items()

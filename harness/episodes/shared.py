@@ -198,10 +198,8 @@ def _is_cursor(difference: SharedDifference, first: Decimal | None, standard: St
 
 def _moves_by_length(standard: Standard, promises: Promises, tables: Collection[str]) -> list[dict[Total, Decimal]]:
     """Return what an episode moves with no step, with one, and so on; nothing if that was not measured."""
-    moments = [standard.shared_before, *standard.shared_between, standard.shared_after]
     before = totals(standard.shared_before, promises, tables)
-    found = [moves(before, totals(effects, promises, tables)) for effects in moments]
-    return found if len(found) == standard.steps + 1 else []
+    return [moves(before, totals(effects, promises, tables)) for effects in standard.shared_by_length]
 
 
 def _error_of_step(total: Decimal | None) -> Decimal:

@@ -75,10 +75,16 @@ class Standard:
         """Whether episodes change anything that they share."""
         return bool(self.shared_outputs)
 
+    @property
+    def shared_by_length(self) -> list[list[tuple[Effect, int]]]:
+        """The shared effects after no step, after one, and so on; nothing if single steps were not measured."""
+        moments = [self.shared_before, *self.shared_between, self.shared_after]
+        return moments if len(moments) == self.steps + 1 else []
+
     def may_move_shared(self, steps: Iterable[int]) -> bool:
         """Return whether one of these steps changes anything that episodes share, or that was not measured."""
-        moments = [dict(shared) for shared in (self.shared_before, *self.shared_between, self.shared_after)]
-        if len(moments) != self.steps + 1:
+        moments = [dict(shared) for shared in self.shared_by_length]
+        if not moments:
             return self.shares_rows
         return any(moments[step] != moments[step + 1] for step in steps)
 

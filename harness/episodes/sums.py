@@ -6,7 +6,6 @@ each step twice     6           it adds
 """
 
 from collections.abc import Sequence
-from itertools import pairwise
 
 from onceproof.harness.episodes import amounts, histories
 from onceproof.harness.episodes.differences import Difference
@@ -21,7 +20,7 @@ def telling_histories(difference: Difference, states: States) -> list[History]:
     """Return the histories that can tell. One with repeats cannot if the program recognises them."""
     length = len(states) - 1
     moved = amounts.moves(difference.missing, difference.extra)
-    names = [amounts.moves(before, after).keys() & moved.keys() for before, after in pairwise(states)]
+    names = [of_step.keys() & moved.keys() for of_step in amounts.moves_by_step(states)]
     # A field that is set shows as such only if a later step sets it again.
     overwritten = (step for step in range(length) if names[step] and names[step] <= set().union(*names[step + 1 :]))
     omissions = ([step for step in range(length) if step != left_out] for left_out in overwritten)
