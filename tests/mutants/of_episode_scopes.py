@@ -18,7 +18,7 @@ from tests.mutants.episode_changes import (
     set_cells,
     set_total,
 )
-from tests.mutants.of_episodes import ENDS_OTHERWISE, MAY_COME, TOPIC_EXACTLY_ONCE, of_episodes
+from tests.mutants.of_episodes import ENDS_OTHERWISE, MAY_COME, TOPIC_EXACTLY_ONCE, of_episodes, text_changed
 from tests.rundata import Row, RunData
 
 _IN_QUESTION = "a question about this output"
@@ -155,10 +155,7 @@ def row_lost_while_a_field_is_in_question(run: RunData) -> Expected:
 @of_episodes(described=_asking("output.value.receipt"))
 def text_changed_while_another_field_is_in_question(run: RunData) -> Expected:
     """A record has another item, and the question is about its receipt."""
-    add_control(run)
-    remove_repeats(run.episodes)
-    set_cells(effect(run.episodes, "output", "jam"), {"value.item": "ham"})
-    return found("corrupted", "output")
+    return text_changed(run)
 
 
 # Open episodes and shared totals
