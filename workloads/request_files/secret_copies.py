@@ -77,7 +77,8 @@ class Copies:
         return text
 
     def _without_value(self, setting: re.Match[str]) -> str:
-        name, value = setting["name"], setting["value"]
+        name = setting["name"]
+        value = setting["value"]
         if not secret_parts.is_secret_field(name, value) or PLACEHOLDER.search(value) or value in ("true", "false"):
             return setting[0]
         before = setting.string[setting.start() : setting.start("value")]

@@ -43,6 +43,8 @@ def of_trial(trial: Trial, fed: Fed) -> Observation:
         reached = trial.run.history.events().of(Connecting, outcome="allowed")
         with_ports = (event.address for event in reached if not database_sockets.is_socket(event.address))
         calls = {listening.split(address) for address in with_ports if ":" in address}
+    not_offered = [(host, port) for host, port in calls if port not in ours]
+    foreign_calls = [(host, port) for host, port in not_offered if not str(port).startswith(str(ports))]
     start = http_apis.without_uncalled(trial.start, trial.called)
     if start.compose:  # its other services were only proposed
         used = {event.dependency for event in trial.run.dependencies.usage()}
@@ -54,7 +56,7 @@ def of_trial(trial: Trial, fed: Fed) -> Observation:
         taken=trial.offers.taken(),
         traffic=traffic,
         footprint=trial.watch.footprint,
-        calls=sorted(each for each in calls if each[1] not in ours and not str(each[1]).startswith(str(ports))),
+        calls=sorted(foreign_calls),
         folder=trial.run.folder.resolve(),
         prefix=trial.run.names.prefix,
         inputs=fed.inputs,
