@@ -18,7 +18,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     comparison          the differences from one end, with `states`, `amounts`, `sums`, `guarantees`, `generated_ids`
     orphans, unseen     the effects of a request whose response has not come, and what no effect shows of it
     shared              what is wrong with the effects that belong to no single episode
-    doubts              which differences a correct program might have left
+    doubts              which differences a correct program might have left, also in `other_orders` of calls
     finality            can something still come?
     outcome             all that, for a whole run
     blame               whose fault is it?

@@ -11,8 +11,8 @@ from functools import lru_cache
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import amounts, generated_ids, guarantees, sums
-from onceproof.harness.episodes.differences import Difference, Doubt
-from onceproof.harness.episodes.effect import LINKS, REPEATED, STATUS, TIME, Effect, is_amount, only_lacks_elements
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import LINKS, REPEATED, STATUS, TIME, Effect, on, only_lacks_elements
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.episodes.states import States
@@ -58,15 +58,14 @@ class Comparison:
         extra = tuple((Counter(actual) - Counter(expected)).elements())
         if strange := tuple(effect for effect in extra if effect not in expected):
             changed = self._changed(output, missing, extra, length)
-            may_be_ending = self._promises.endings and len(strange) < len(extra)
-            if not (changed.doubts or may_be_ending or self._promises.asks_about_fields(output)):
+            if changed.cls == "wrong-aggregate":
                 yield changed
                 return
-            # A doubt about these effects covers neither the others that are missing, nor those that are there twice.
+            # A doubt about other words covers neither the effects that are missing, nor those that are there twice.
             replaced = _replaced_by(strange, missing)
             yield self._changed(output, replaced, strange, length)
             missing = tuple((Counter(missing) - Counter(replaced)).elements())
-            extra = tuple(effect for effect in extra if effect in expected)
+            extra = tuple((Counter(extra) - Counter(strange)).elements())
         for steps, lacking in self._standard.by_step(missing, length).items():
             yield Difference(output=output, cls="lost", missing=lacking, happened="dropped", steps=steps)
         if extra:
@@ -82,45 +81,39 @@ class Comparison:
         moved = amounts.moves(missing, extra)
         states = self._states_of(output, length)
         fit = amounts.fit(moved, states)
-        is_explained = fit is not None or amounts.is_multiple(moved, states)
-        if any(self._states.is_other(effect, is_explained=is_explained) for effect in extra):
-            # A number that is always 1 may count attempts. If it is all that the samples write, it may be the result.
-            if self._standard.outputs != {output} or not amounts.have_only_risen(difference):
-                return _as_other_ending(difference)
-            difference = self._unless_set(difference, states, "ends-otherwise")
-        elif is_explained and output in self._tables and self._states.may_be_ordinals(extra):
-            difference = self._unless_set(difference, states, "differs")
-        if "ends-otherwise" in difference.doubts:
-            return _as_other_ending(difference)
-        if not missing and any(map(self._states.has_new_words, extra)):  # such as a note on a duplicate
-            return replace(difference, cls="corrupted").in_doubt("differs")
+        if any(self._states.is_other(effect, is_explained=bool(fit), is_additional=not missing) for effect in extra):
+            return difference.as_other_ending()
         if all(TIME in effect.key for effect in extra) and not moved:
             return difference.in_doubt("differs")  # a day or an hour has ended within the episode
         if self._standard.depends_on_batches:
             return difference
-        if fit and self._is_state(output):  # a step between them that moves nothing has done no damage
-            moving = tuple(step for step in fit[1] if amounts.moves(states[step], states[step + 1]).keys() & moved)
-            return replace(difference, happened=fit[0], steps=moving, steps_alike=amounts.steps_alike(fit[1], states))
         if fit:
-            fitted = replace(difference, happened=fit[0], steps=fit[1])
-            return fitted if self._records_agree(fitted) else replace(fitted, steps=())
+            return self._explained(difference, fit, states)
         if self._standard.known.issuperset(extra) and self._is_state(output):
             return replace(difference, happened="dropped", steps=self._standard.steps_writing(missing, length))
-        has_new_text = any(not is_amount(text) for effect in extra for _, text in self._states.unknown_fields(effect))
-        return replace(difference, cls="corrupted") if has_new_text else difference
+        return replace(difference, cls="corrupted") if any(map(self._states.has_new_text, extra)) else difference
 
-    def _unless_set(self, difference: Difference, states: Sequence[Sequence[Effect]], meanwhile: Doubt) -> Difference:
-        """Return a difference as it is if its numbers are sums. It has the doubt `meanwhile` until that is measured."""
-        telling = sums.telling_histories(difference, states)
-        is_sum = sums.are_added(difference, telling, self._standard, states)
-        if is_sum is None:
-            return difference.in_doubt(meanwhile, telling)
-        return difference if is_sum else difference.in_doubt("ends-otherwise")
+    def _explained(self, difference: Difference, fit: amounts.Fit, states: amounts.States) -> Difference:
+        fitted = replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
+        if difference.output in self._tables and self._states.may_be_codes(difference.extra):
+            return self._unless_set(fitted, states)
+        if self._is_state(difference.output) or self._records_agree(fitted):
+            return fitted
+        return replace(difference, happened=fit.happened)
+
+    def _unless_set(self, fitted: Difference, states: amounts.States) -> Difference:
+        """Return a difference as it is if its numbers are sums. A standard of version 1 has no histories that tell."""
+        are_sums, unmeasured = sums.are_added(fitted, self._standard, states)
+        if are_sums or self._standard.given_numbers is None:
+            return fitted
+        if unmeasured and fitted.is_repeat:  # no run need wait a minute for that to go away
+            return fitted.in_doubt("differs", unmeasured)
+        return fitted.as_other_ending(unmeasured)
 
     def _records_agree(self, fitted: Difference) -> bool:
         """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
         added = (effect for step in fitted.steps for effect in self._standard.added_by(step))
-        of_steps = sum(effect.output == fitted.output for effect in added)
+        of_steps = len(on(fitted.output, added))
         surplus = len(fitted.extra) - len(fitted.missing)
         return surplus == (of_steps if fitted.is_repeat else -of_steps)
 
@@ -128,7 +121,7 @@ class Comparison:
         return output in self._tables or output in self._promises.latest
 
     def _under_guarantee(self, difference: Difference, length: int) -> Difference:
-        states = self._states_of(difference.output, length) if self._is_state(difference.output) else None
+        states = self._states_of(difference.output, length) if self._is_state(difference.output) else []
         return guarantees.apply(difference, self._standard, self._promises, states)
 
     def _states_of(self, output: str, length: int) -> list[list[Effect]]:
@@ -166,10 +159,6 @@ class Comparison:
         *shorter, whole = (set(self._standard.stored(some)) for some in self._standard.beginnings[: length + 1])
         actual = set(self._standard.stored(effects))
         return actual != whole and actual in shorter
-
-
-def _as_other_ending(difference: Difference) -> Difference:
-    return replace(difference, cls="corrupted").in_doubt("ends-otherwise")
 
 
 def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[Effect, ...]:

@@ -106,13 +106,26 @@ class Difference(Doubted):
         """Whether it is exactly what repeated steps give."""
         return self.happened == "repeated"
 
+    @property
+    def kind(self) -> str:
+        """Which kind of question, as the end of its name, could allow it."""
+        if self.cls == "reordered":
+            return "order"
+        return "" if self.happened == "dropped" or self.cls == "phantom" else "repeats"
+
+    def as_other_ending(self, histories: Iterable[History] = ()) -> "Difference":
+        """Return it as a state that the standard never has, and which no dropped or repeated step explains."""
+        other = Difference(output=self.output, cls="corrupted", missing=self.missing, extra=self.extra)
+        return other.in_doubt("ends-otherwise", histories)
+
     def is_loss_of(self, step: int) -> bool:
         """Return whether it is the loss of just this step."""
         return self.cls == "lost" and self.steps == (step,)
 
-    def is_about(self, steps: Collection[int]) -> bool:
-        """Return whether one of these steps may have to do with it."""
-        return any(step in steps for step in self.steps) if self.steps else bool(steps)
+    def may_follow_from(self, steps: Collection[int]) -> bool:
+        """Return whether a doubt about these steps covers it. Nothing that happens to a step explains a duplicate."""
+        concerned = self.steps or steps
+        return self.cls != "duplicate" and any(step in steps for step in concerned)
 
 
 def joined(differences: Iterable[Difference]) -> list[Difference]:

@@ -73,6 +73,11 @@ def _parse(content: str) -> Mapping[str, str]:
     return cells
 
 
+def on(output: str, effects: Iterable[Effect]) -> list[Effect]:
+    """Return the effects on one output."""
+    return [effect for effect in effects if effect.output == output]
+
+
 def is_amount(text: str) -> bool:
     """Return whether a field has a number that is no renamed id."""
     return _AMOUNT.fullmatch(text) is not None

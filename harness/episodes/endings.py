@@ -42,7 +42,7 @@ def unexplained(
             own == lost or (own.key and own[:2] == lost[:2]) for lost in difference.missing for own in earlier
         )
         is_earlier_loss = difference.cls == "lost" and was_there and not difference.extra
-        is_beside = difference.cls == "duplicate" or is_earlier_loss or not difference.is_about(steps)
+        is_beside = is_earlier_loss or not difference.may_follow_from(steps)
         if is_beside or difference.is_allowed or _has_unlisted_value(difference, standard, promises):
             yield difference
         elif twice and promises.guarantee(difference.output) != "at-least-once":

@@ -21,8 +21,8 @@ from typing import TypeVar
 from onceproof.harness.episodes import histories
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference, Doubt
-from onceproof.harness.episodes.effect import Effect
-from onceproof.harness.episodes.histories import History, comparable
+from onceproof.harness.episodes.effect import Effect, on
+from onceproof.harness.episodes.histories import End, History, comparable
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.shared import SharedDifference
@@ -46,10 +46,10 @@ class Passing:
     """Which episodes the program has got past: it has completed a whole one that began later on their partition."""
 
     def __init__(self, copies: Iterable[Copy], damages: Iterable[Damage], steps: int) -> None:
-        behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
+        self.behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
         self._latest: dict[int, float] = {}
         for copy in copies:
-            if copy.length == steps and not copy.ending and copy.episode not in behind:
+            if copy.length == steps and not copy.ending and copy.episode not in self.behind:
                 self._latest[copy.partition] = max(copy.began, self._latest.get(copy.partition, -inf))
 
     def may_be_on_its_way(self, copy: Copy, difference: Difference) -> bool:
@@ -80,10 +80,9 @@ class Finality:
         self._tables = (reached & effects.tables).difference(standard.responses)
         visible = (reached - self._tables).union(standard.responses)
         self._hides_work = promises.hides_work or not promises.waives_only_fields_of(visible)
-        behind = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
         self._unowned = [row for row in effects.shared if row.output in standard.emptied]
         self._retried_until: dict[tuple[str, int], int] = {}
-        for episode in effects.of_episodes.keys() - behind:
+        for episode in effects.of_episodes.keys() - self._passing.behind:
             for record, partition, offset in self._retries(episode):
                 lane = record.output, partition
                 self._retried_until[lane] = max(offset, self._retried_until.get(lane, -1))
@@ -94,12 +93,12 @@ class Finality:
         A row may hold work also if an allowed ending has `explained` it.
         """
         holders = list(self._holders(copy, [*differences, *explained]))
-        is_waiting, wanted = self._only_wait(copy, holders)
-        if is_waiting:
+        ends, unmeasured = self._standard.ends_of(self._showing_waits(copy, holders))
+        held_steps = self._standard.steps_about(holders) if holders else set()
+        if self._only_wait(copy, holders, ends):
             differences = [self._as_stuck(copy, difference) for difference in differences]
-        is_held = holders and not (is_waiting or self._promises.always_finishes)
-        held_steps = self._standard.steps_about(holders) if is_held else set()
-        differences = [replace(other, histories=other.histories | wanted) for other in differences]
+            held_steps = set()
+        differences = [replace(other, histories=other.histories | unmeasured) for other in differences]
         patience_s = HELD_S if holders else self._patience_s({difference.output for difference in differences})
         return [self._final(copy, difference, held_steps, patience_s) for difference in differences]
 
@@ -112,18 +111,26 @@ class Finality:
         return not self._promises.always_finishes and not set(self._standard.emptied).isdisjoint(differing)
 
     def _final(self, copy: Copy, difference: Difference, held_steps: Collection[int], patience_s: float) -> Difference:
-        if difference.cls == "duplicate":  # nothing that comes later can undo it
-            return _with_patience(difference, SURPLUS_S)
-        if copy.episode in self._unprocessed:
+        if copy.episode in self._unprocessed and difference.cls != "duplicate":  # nothing that comes can undo that
             difference = difference.in_doubt("not-processed")
-        if difference.is_about(held_steps) and (self._promises.may_compensate or not difference.is_repeat):
-            difference = difference.in_doubt("may-come")
-        stored = {effect.output for effect in self._effects.of_episodes.get(copy.episode, ())} & self._effects.tables
-        may_hold = self._promises.hides_work or bool(stored - {difference.output, *self._standard.responses})
-        is_passed = not self._passing.may_be_on_its_way(copy, difference) or self._has_later_effects(copy, difference)
-        if may_hold and not (is_passed or self._promises.always_finishes):
+        if not self._promises.always_finishes and self._may_come(copy, difference, held_steps):
             difference = difference.in_doubt("may-come")
         return _with_patience(difference, SURPLUS_S if difference.is_repeat else patience_s)
+
+    def _may_come(self, copy: Copy, difference: Difference, held_steps: Collection[int]) -> bool:
+        if difference.may_follow_from(held_steps) and (self._promises.may_compensate or not difference.is_repeat):
+            return True
+        stored = {effect.output for effect in self._effects.of(copy.episode)} & self._effects.tables
+        may_hold = self._promises.hides_work or bool(stored - {difference.output, *self._standard.responses})
+        is_passed = not self._passing.may_be_on_its_way(copy, difference) or self._has_later_effects(copy, difference)
+        return may_hold and not is_passed
+
+    def _has_later_effects(self, copy: Copy, difference: Difference) -> bool:
+        """Return whether a step after a lost one has its effects on the same output."""
+        later = range(max(difference.steps, default=copy.length) + 1, copy.length)
+        written = {effect for step in later for effect in on(difference.output, self._standard.added_by(step))}
+        present = set(self._effects.of(copy.episode)).difference(difference.missing)
+        return difference.cls == "lost" and not written.isdisjoint(present)
 
     def _patience_s(self, lacking: set[str]) -> float:
         """A program can repair only what it can find. A row whose record is missing looks like any other."""
@@ -139,10 +146,10 @@ class Finality:
                 yield from filter(self._states.is_new_combination, self._standard.stored(difference.extra))
         yield from self._unowned if lacks_records else ()  # rows of an outbox that lead to no episode
         usual = self._standard.beginnings[copy.length]
-        effects = self._effects.of_episodes.get(copy.episode, ())
-        for row in (effect for effect in effects if self._promises.waives(effect.output) and effect not in usual):
-            sizes = [sum(other.output == row.output for other in some) for some in (effects, usual)]
-            if row.output not in self._standard.responses and (sizes[0] > sizes[1] or self._states.has_other_flag(row)):
+        effects = self._effects.of(copy.episode)
+        for row in self._standard.stored(set(effects).difference(usual)):
+            is_further = len(on(row.output, effects)) > len(on(row.output, usual))
+            if self._promises.waives(row.output) and (is_further or self._states.has_other_flag(row)):
                 yield row
         for record, partition, offset in self._retries(copy.episode):
             if self._retried_until.get((record.output, partition), -1) <= offset:
@@ -150,27 +157,26 @@ class Finality:
 
     def _retries(self, episode: int) -> Iterator[tuple[Effect, int, int]]:
         """Yield the records of an episode in topics for retries, each with its partition and offset."""
-        effects = self._effects.of_episodes.get(episode, ()) if self._promises.retry_topics else ()  # speed
+        effects = self._effects.of(episode) if self._promises.retry_topics else ()  # speed
         places = iter(self._effects.places.get(episode, ()))
         for effect in effects:
             partition, offset = next(places, None) or (0, 0)
             if self._promises.is_for_retries(effect.output, self._standard.outputs):
                 yield effect, partition, offset
 
-    def _only_wait(self, copy: Copy, holders: Sequence[Effect]) -> tuple[bool, set[History]]:
-        """Return whether some rows only wait for consumers, and the histories that are yet to show it.
+    def _showing_waits(self, copy: Copy, holders: Sequence[Effect]) -> set[History]:
+        """Return the histories that show whether some rows only wait for consumers.
 
         A program with other endings may give up on them later, unless it `always_finishes`.
         """
         may_give_up = self._promises.endings and not self._promises.always_finishes
         is_consumed = self._standard.statuses and self._promises.may_compensate and not may_give_up
-        if not (holders and is_consumed and all(holder.output in self._effects.tables for holder in holders)):
-            return False, set()
-        hurried = histories.hurried(copy.length)
-        ends = [end for end in map(self._standard.end_of, hurried) if end is not None]
-        if len(ends) < len(hurried):
-            return False, hurried
-        actual = comparable(self._effects.of_episodes.get(copy.episode, ()))
+        are_rows = holders and all(holder.output in self._effects.tables for holder in holders)
+        return histories.hurried(copy.length) if is_consumed and are_rows else set()
+
+    def _only_wait(self, copy: Copy, holders: Sequence[Effect], ends: Sequence[End]) -> bool:
+        """Return whether the program keeps just such rows while its consumers lack records which are there."""
+        actual = comparable(self._effects.of(copy.episode))
         waiting: set[Effect] = set()
         for end in ends:
             withheld = comparable(end.withheld)
@@ -178,7 +184,7 @@ class Finality:
             records = {effect for effect in withheld - earlier if effect.output not in self._effects.tables}
             if records and (records <= actual.keys() or self._promises.always_finishes):
                 waiting.update(withheld)
-        return waiting.issuperset(comparable(holders)), set()
+        return waiting.issuperset(comparable(holders))
 
     def _as_stuck(self, copy: Copy, difference: Difference) -> Difference:
         """A row that waits for a record which its consumer has passed is no other ending."""
@@ -188,16 +194,6 @@ class Finality:
         doubts = difference.doubts - {"ends-otherwise"}
         is_allowed = self._promises.guarantee(difference.output) == "at-most-once"
         return replace(difference, cls="lost", happened="dropped", steps=steps, doubts=doubts, is_allowed=is_allowed)
-
-    def _has_later_effects(self, copy: Copy, difference: Difference) -> bool:
-        """Return whether a step after a lost one has its effects on the same output."""
-        later = range(max(difference.steps, default=copy.length) + 1, copy.length)
-        written = (effect for step in later for effect in self._standard.added_by(step))
-        actual = self._effects.of_episodes.get(copy.episode, ())
-        return difference.cls == "lost" and any(
-            effect.output == difference.output and effect in actual and effect not in difference.missing
-            for effect in written
-        )
 
 
 def has_halted(events: Events) -> bool:

@@ -1,54 +1,45 @@
 """What the guarantee of an output allows: at-least-once allows repeated steps, and at-most-once dropped ones.
 
-    standard    41, 110, 970     a sum after one, two and three steps
-    episode     1,899            at-least-once allows it: the second and the third step came twice
-    episode     1,761            no repeats give it, so it is wrong if the program adds a step that comes again
-
-A history in which each step comes twice shows whether it does. An average or a maximum would not.
+standard    41, 110, 970     a sum after one, two and three steps
+episode     1,899            at-least-once allows it: the second and the third step came twice
+episode     901              it is wrong: the second step was dropped
+episode     1,761            no repeats give it, so it is wrong if the program adds (`sums`), as a maximum does not
 """
 
-from collections.abc import Sequence
 from dataclasses import replace
-from decimal import Decimal
 
-from onceproof.harness.episodes import amounts, histories, sums
+from onceproof.harness.episodes import amounts, sums
+from onceproof.harness.episodes.amounts import States
 from onceproof.harness.episodes.differences import Difference, Happened
-from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
 _ALLOWS: dict[str, Happened] = {"at-least-once": "repeated", "at-most-once": "dropped"}
 
 
-def apply(
-    difference: Difference, standard: Standard, promises: Promises, states: Sequence[Sequence[Effect]] | None
-) -> Difference:
-    """Return a difference as allowed, as open, or as it is.
-
-    If its output keeps a state, `states` has that after no step of its episode, after one, and so on.
-    """
+def apply(difference: Difference, standard: Standard, promises: Promises, states: States) -> Difference:
+    """Return a difference as allowed, as open, or as it is. `states` is empty unless its output keeps a state."""
     allowed = _ALLOWS.get(promises.guarantee(difference.output))
+    if allowed is None or difference.doubts:
+        return difference
     expected = amounts.without_amounts(difference.missing)
     actual = amounts.without_amounts(difference.extra)
-    keeps_words = actual >= expected if allowed == "repeated" else actual <= expected
-    if difference.happened == allowed:
-        is_explained = keeps_words or allowed == "dropped"
-        return replace(difference, is_allowed=True) if is_explained else difference.in_doubt("guarantee")
-    if allowed is None or difference.doubts or difference.happened or difference.cls == "reordered":
+    if difference.happened == allowed and (allowed == "dropped" or actual >= expected):
+        return replace(difference, is_allowed=True)
+    if _cannot_be_given_by(allowed, difference, standard):
         return difference
-    if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
-        return difference  # a repeat adds records, and does not change their text
     moved = amounts.moves(difference.missing, difference.extra)
-    if states is None or not (moved and keeps_words and actual <= expected):
-        return difference.in_doubt("guarantee")
-    # A step need not be atomic, so each amount may have had it another number of times.
-    of_steps = amounts.moves_by_step(states)
-    are_given = {
-        amounts.can_give(amount, [of_step.get(name, Decimal()) for of_step in of_steps], allowed)
-        for name, amount in moved.items()
-    }
-    if False not in are_given:
-        return difference.in_doubt("guarantee") if None in are_given else replace(difference, is_allowed=True)
-    twice = [histories.twice(len(of_steps))]
-    is_sum = sums.are_added(difference, twice, standard, states)
-    return difference if is_sum else difference.in_doubt("guarantee", twice if is_sum is None else ())
+    can_give = amounts.can_give(moved, states, allowed) if states and moved and actual == expected else None
+    if can_give:
+        return replace(difference, is_allowed=True)
+    are_sums, unmeasured = sums.are_added(difference, standard, states) if can_give is False else (False, set())
+    return difference if are_sums else difference.in_doubt("guarantee", unmeasured)
+
+
+def _cannot_be_given_by(allowed: Happened, difference: Difference, standard: Standard) -> bool:
+    if difference.cls == "lost":  # equal records of one step may have been repeats in the standard
+        written = [effect for step in difference.steps for effect in standard.added_by(step)]
+        return any(difference.missing.count(effect) >= written.count(effect) for effect in difference.missing)
+    if difference.cls == "corrupted":  # a repeat adds records, and does not change their text
+        return allowed == "repeated" and bool(difference.fields)
+    return difference.cls == "reordered" or difference.happened not in ("", allowed)

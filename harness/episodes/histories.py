@@ -9,7 +9,7 @@ A history is measured only when a doubt asks for it, at the beginning of the con
 """
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
@@ -57,6 +57,11 @@ def one_at_a_time(steps: Iterable[int]) -> History:
     """Return the history in which each of these steps is awaited."""
     in_order = tuple(steps)
     return History(in_order, awaited=len(in_order))
+
+
+def without(length: int, left_out: Collection[int]) -> History:
+    """Return the history of an episode in which some steps never come."""
+    return one_at_a_time(step for step in range(length) if step not in left_out)
 
 
 def twice(length: int) -> History:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import endings, finality, orphans, shared
-from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
+from onceproof.harness.episodes.copies import Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, joined
 from onceproof.harness.episodes.doubts import Doubts
 from onceproof.harness.episodes.finality import Damage, Finality
@@ -91,13 +91,7 @@ def of_run(
     if not promises.has_invariants:
         _compare_endings(standard, matches, effects)
     matched = [(copy, difference) for copy in compared for difference in matches[copy.episode].differences]
-    deleted = [
-        effect
-        for copy, difference in matched
-        if copy.episode == STANDARD and difference.cls == "lost"
-        for effect in difference.missing
-    ]
-    doubts = Doubts(standard, promises, effects, deleted)
+    doubts = Doubts(standard, promises, effects, matched)
     final = Finality(standard, promises, effects, copies=copies, damages=matched, unprocessed=unprocessed)
     damages: list[Damage] = []
     for copy in compared:
@@ -116,7 +110,9 @@ def of_run(
         )
         unsettled = _open_episodes(copies, damages, other_endings, is_at_rest=not unprocessed)
         totals = shared.differences(standard, promises, effects, lengths, unsettled, odd_records=odd_records)
-    every = Outcome(damages=damages, shared=[final.add_to_total(total) for total in totals], allowed={})
+    every = Outcome(
+        damages=damages, shared=[final.add_to_total(doubts.add_to_output(total)) for total in totals], allowed={}
+    )
     return Outcome(
         damages=[(copy, difference) for copy, difference in damages if not difference.is_allowed],
         shared=[total for total in every.shared if not total.is_allowed],
@@ -133,14 +129,11 @@ def _matches(
     unseen = UnseenCalls(standard, promises, effects.tables)
     for copy in copies:
         if copy.ending == "rejected":
-            matcher.note_rejection(copy, effects.of_episodes.get(copy.episode, ()))
+            matcher.note_rejection(copy, effects.of(copy.episode))
     for copy in copies:
-        own = effects.of_episodes.get(copy.episode, ())
-        match = matcher.match(copy, own)
-        if copy.ending or copy.retried:
-            hidden = unseen.differences(copy, own, match)
-            match = replace(match, differences=[*match.differences, *hidden])
-        yield copy.episode, match
+        match = matcher.match(copy, effects.of(copy.episode))
+        hidden = unseen.differences(copy, effects.of(copy.episode))
+        yield copy.episode, replace(match, differences=[*match.differences, *hidden])
 
 
 def _compare_endings(standard: Standard, matches: dict[int, Match], effects: Effects) -> None:

@@ -63,6 +63,10 @@ class Effects:
     highest_ids: frozenset[int] = frozenset()
     unread: frozenset[str] = frozenset()
 
+    def of(self, episode: int) -> Sequence[Effect]:
+        """Return the effects of an episode."""
+        return self.of_episodes.get(episode, ())
+
     def add(self, episode: int, effect: Effect, place: tuple[int, int] | None = None) -> None:
         """Add the next effect of an episode."""
         if episode in self.of_episodes:

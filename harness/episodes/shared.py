@@ -72,6 +72,16 @@ class SharedDifference(Doubted):
         return False
 
     @property
+    def kind(self) -> str:
+        """Which kind of question, as the end of its name, could allow it."""
+        return "repeats" if self.went_too_far else ""
+
+    @property
+    def fields(self) -> set[str]:
+        """The field that differs."""
+        return {field_of(self.total.path)}
+
+    @property
     def cls(self) -> Class:
         """Its class as a finding."""
         if self.total.path != COUNT:
@@ -133,11 +143,9 @@ def differences(
     def doubts_of(difference: SharedDifference) -> Iterator[Doubt]:
         total = difference.total
         surplus = difference.actual - difference.expected
-        if promises.asks_about(difference.output, "repeats" if difference.went_too_far else "", {field_of(total.path)}):
-            yield "question"
         if _is_cursor(difference, first.get(total), standard, effects):
             yield "differs"
-        if difference.highest is not None or (cut_short and not by_length):
+        if difference.highest is not None:
             yield "unanswered"
         elif not difference.step or total not in last or 0 < surplus <= odd_records:
             yield "ends-otherwise"
@@ -145,8 +153,6 @@ def differences(
             yield "may-come"
         if promises.guarantee(difference.output) != "exactly-once" and total.path != COUNT:
             yield "guarantee"  # the steps of an episode may have either sign
-        if difference.output in effects.unread:
-            yield "unread"
         if _may_be_due_to(unsettled, difference, [moved.get(total, Decimal()) for moved in by_length]):
             yield unsettled.doubt
 
@@ -155,7 +161,7 @@ def differences(
         step = steps.get(total, Decimal())
         actual = last.get(total, Decimal())
         lowest = highest = first.get(total, Decimal()) + episodes * step
-        for ends, count in cut_short.items() if by_length else ():
+        for ends, count in cut_short.items():
             possible = [by_length[length].get(total, Decimal()) for length in ends]
             lowest += count * min(possible)
             highest += count * max(possible)
@@ -175,16 +181,14 @@ def differences(
 
 def _may_be_due_to(unsettled: OpenEpisodes, difference: SharedDifference, by_length: Sequence[Decimal]) -> bool:
     """Return whether the open episodes can have moved a total by so much. `by_length` has what their steps move it."""
-    if not unsettled.episodes:
-        return False
     if not by_length:
-        return True
+        return unsettled.episodes > 0
     of_steps = [after - before for before, after in pairwise(by_length)]
     raised = sum(move for move in of_steps if move > 0)
     lowered = sum(move for move in of_steps if move < 0)
     margin = raised - lowered if unsettled.may_exceed else 0
-    shortfall = (difference.expected - difference.actual) / unsettled.episodes
-    return lowered - margin <= shortfall <= raised + margin
+    shortfall = difference.expected - difference.actual
+    return unsettled.episodes * (lowered - margin) <= shortfall <= unsettled.episodes * (raised + margin)
 
 
 def _is_cursor(difference: SharedDifference, first: Decimal | None, standard: Standard, effects: Effects) -> bool:

@@ -101,7 +101,7 @@ class Standard:
     @cached_property
     def known(self) -> frozenset[Effect]:
         """The effects that an episode has at rest, after any of its steps."""
-        return frozenset(effect for effects in self.beginnings for effect in effects)
+        return frozenset(effect for effects in self.beginnings for effect in effects if effect.output != LINKS)
 
     @cached_property
     def values(self) -> Mapping[tuple[str, str], set[str]]:
@@ -115,7 +115,7 @@ class Standard:
     @cached_property
     def outputs(self) -> frozenset[str]:
         """The outputs on which an episode has effects of its own. A response alone does not show that it had any."""
-        return frozenset(effect.output for effect in self.known - set(self.beginnings[0])) - {LINKS, *self.responses}
+        return frozenset(effect.output for effect in self.known - set(self.beginnings[0])).difference(self.responses)
 
     def added_by(self, step: int) -> list[Effect]:
         """Return what a step writes; steps count from 0."""
@@ -125,10 +125,13 @@ class Standard:
         """Return what a step replaces or deletes."""
         return _without(self.beginnings[step], self.beginnings[step + 1])
 
+    def compared(self, effects: Iterable[Effect], promises: Promises) -> list[Effect]:
+        """Return some effects without those that are waived, and without the responses to writes."""
+        return [effect for effect in effects if not (promises.waives(effect.output) or effect.output in self.responses)]
+
     def changes_by(self, step: int, promises: Promises) -> list[Effect]:
-        """Return both, as far as they are compared, and without the step's response."""
-        changed = (*self.added_by(step), *self.removed_by(step))
-        return [effect for effect in changed if not (promises.waives(effect.output) or effect.output in self.responses)]
+        """Return what a step writes, replaces or deletes, as far as that is `compared`."""
+        return self.compared((*self.added_by(step), *self.removed_by(step)), promises)
 
     def stored(self, effects: Iterable[Effect]) -> list[Effect]:
         """Return the rows and records among some effects."""
@@ -183,9 +186,10 @@ class Standard:
         usual = next((effect for effect in self.beginnings[length] if effect[:2] == response[:2]), response)
         return max(self.steps_writing([usual], length), default=0), usual
 
-    def end_of(self, history: History) -> End | None:
-        """Return the end of a history, if that is measured."""
-        return next((end for end in self.ends if end.history == history), None)
+    def ends_of(self, histories: Collection[History]) -> tuple[list[End], set[History]]:
+        """Return the ends of some histories, and those of them that are not measured yet."""
+        ends = [end for end in self.ends if end.history in histories]
+        return ends, set(histories).difference(end.history for end in ends)
 
     @cached_property
     def _added(self) -> list[list[Effect]]:

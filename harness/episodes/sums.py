@@ -2,41 +2,36 @@
 
 the standard        1, 2, 3     a counter, or the states of an order
 without step 2      2           it adds: only a counter gives that
-each step twice     6           it adds
+each step twice     6           it adds, unless it recognises repeats
 """
 
-from collections.abc import Sequence
-
 from onceproof.harness.episodes import amounts, histories
+from onceproof.harness.episodes.amounts import States
 from onceproof.harness.episodes.differences import Difference
-from onceproof.harness.episodes.effect import Effect
-from onceproof.harness.episodes.histories import History
+from onceproof.harness.episodes.effect import on
+from onceproof.harness.episodes.histories import End, History
 from onceproof.harness.episodes.standard import Standard
 
-States = Sequence[Sequence[Effect]]  # of one output, after no step of an episode, after one, and so on
 
-
-def telling_histories(difference: Difference, states: States) -> list[History]:
-    """Return the histories that can tell. One with repeats cannot if the program recognises them."""
-    length = len(states) - 1
+def are_added(difference: Difference, standard: Standard, states: States) -> tuple[bool, set[History]]:
+    """Return whether a history shows that the differing amounts are sums, and the histories that may yet show it."""
     moved = amounts.moves(difference.missing, difference.extra)
+    ends, unmeasured = standard.ends_of(_telling_histories(moved, states))
+    return any(_has_added(end, difference.output, moved, states) for end in ends), unmeasured
+
+
+def _telling_histories(moved: amounts.Moves, states: States) -> list[History]:
+    length = len(states) - 1
     names = [of_step.keys() & moved.keys() for of_step in amounts.moves_by_step(states)]
     # A field that is set shows as such only if a later step sets it again.
     overwritten = (step for step in range(length) if names[step] and names[step] <= set().union(*names[step + 1 :]))
-    omissions = ([step for step in range(length) if step != left_out] for left_out in overwritten)
-    return [histories.twice(length), *map(histories.one_at_a_time, omissions)]
+    return [histories.twice(length), *(histories.without(length, [step]) for step in overwritten)]
 
 
-def are_added(difference: Difference, tried: Sequence[History], standard: Standard, states: States) -> bool | None:
-    """Return whether one of these histories shows that the differing amounts are sums; None until they are measured."""
-    ends = [end for end in map(standard.end_of, tried) if end is not None]
-    moved = amounts.moves(difference.missing, difference.extra)
-    for end in ends:
-        added = amounts.moves(
-            [effect for step in end.history.steps for effect in states[step]],
-            [effect for step in end.history.steps for effect in states[step + 1]],
-        )
-        measured = amounts.moves(states[0], [effect for effect in end.effects if effect.output == difference.output])
-        if added.keys() >= moved.keys() and all(added[name] == measured.get(name) for name in moved):
-            return True
-    return False if len(ends) == len(tried) else None
+def _has_added(end: End, output: str, moved: amounts.Moves, states: States) -> bool:
+    added = amounts.moves(
+        [effect for step in end.history.steps for effect in states[step]],
+        [effect for step in end.history.steps for effect in states[step + 1]],
+    )
+    measured = amounts.moves(states[0], on(output, end.effects))
+    return added.keys() >= moved.keys() and all(added[name] == measured.get(name) for name in moved)

@@ -13,7 +13,6 @@ from onceproof.harness.episodes import histories
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.effect import REPEATED, SAMPLE, STATUS, UNSTORED_ID, Effect, field_of, serialize
-from onceproof.harness.episodes.match import Match
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -26,39 +25,34 @@ class UnseenCalls:
         self._promises = promises
         self._tables = tables
 
-    def differences(self, copy: Copy, effects: Sequence[Effect], match: Match) -> Iterator[Difference]:
+    def differences(self, copy: Copy, effects: Sequence[Effect]) -> Iterator[Difference]:
         """Yield those of an episode beside its match."""
-        last = copy.length - 1
         if copy.ending:
             yield from self._forgotten(copy)
-        if not copy.retried:
-            return
-        yield from self._repeated(copy, effects)
-        is_refused = copy.ending and HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR
-        is_explained = copy.length in match.lengths and match.differences
-        added = Counter(self._changes(last)) & Counter(self._standard.added_by(last))
-        undone = added - (Counter(effects) - Counter(self._standard.beginnings[last]))
-        for effect in list(undone)[:1] if is_refused and not is_explained else ():
-            yield Difference(output=effect.output, cls="lost", missing=(effect,)).in_doubt("retry-refused")
+        if copy.retried:
+            yield from self._repeated(copy, effects)
+            yield from self._refused(copy, effects)
+
+    def _refused(self, copy: Copy, effects: Sequence[Effect]) -> Iterator[Difference]:
+        last = copy.length - 1
+        added = Counter(self._standard.compared(self._standard.added_by(last), self._promises))
+        undone = list(added - (Counter(effects) - Counter(self._standard.beginnings[last])))
+        if copy.ending and HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR and undone:
+            yield Difference(output=undone[0].output, cls="lost", missing=(undone[0],)).in_doubt("retry-refused")
 
     def _forgotten(self, copy: Copy) -> Iterator[Difference]:
         """Without an earlier call, the last one may get another response than it has, which rules that out."""
         last = copy.length - 1
         forgettable = [earlier for earlier in self._standard.follows[last] if self._may_be_forgotten(earlier, copy)]
-        omissions = [[earlier] for earlier in forgettable] + [forgettable] * (len(forgettable) > 1)
-        tried = [
-            histories.one_at_a_time(step for step in range(copy.length) if step not in left_out)
-            for left_out in omissions
-        ]
-        ends = [end for end in map(self._standard.end_of, tried) if end is not None]
-        is_measured = len(ends) == len(tried)
-        if is_measured and all(end.is_complete and end.statuses[-1] != copy.status for end in ends):
+        omissions = (left_out for earlier in forgettable for left_out in ([earlier], forgettable))
+        ends, unmeasured = self._standard.ends_of({histories.without(copy.length, steps) for steps in omissions})
+        if not unmeasured and all(end.is_complete and end.statuses[-1] != copy.status for end in ends):
             return
         for usual in self._responses(last):
             failure = {SAMPLE: usual.cells[SAMPLE], STATUS: str(copy.status or "no response")}
             failed = usual._replace(content=serialize(failure))
             difference = Difference(output=usual.output, cls="lost", missing=(usual,), extra=(failed,))
-            yield difference.in_doubt("unanswered", () if is_measured else tried)
+            yield difference.in_doubt("unanswered", unmeasured)
 
     def _may_be_forgotten(self, earlier: int, copy: Copy) -> bool:
         changes = self._changes(earlier)

@@ -29,8 +29,8 @@ _OF_THE_TRACKER = (
 _EPISODES = "onceproof.harness.episodes"
 _JUDGE_OF_EPISODES = (
     *("amounts", "batches", "blame", "comparison", "differences", "doubts", "endings", "finality", "generated_ids"),
-    *("guarantees", "histories", "match", "orphans", "outcome", "promises", "shared", "standard", "states", "sums"),
-    "unseen",
+    *("guarantees", "histories", "match", "orphans", "other_orders", "outcome", "promises", "shared", "standard"),
+    *("states", "sums", "unseen"),
 )
 # The fastest come first, since a condition is done with at the first test that fails.
 _OF_EPISODES = (
@@ -38,6 +38,9 @@ _OF_EPISODES = (
     "unit/test_scopes_of_doubts",
     "unit/test_overtaking",
     "unit/test_episode_misjudgements",
+    "unit/test_numbers_and_endings",
+    "unit/test_partial_calls",
+    "unit/test_lists_in_reads",
     "unit/test_request_misjudgements",
     "unit/test_episode_programs",
     "unit/test_request_programs",

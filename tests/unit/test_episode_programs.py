@@ -241,11 +241,12 @@ def test_a_count_of_attempts_and_a_dead_letter_are_no_findings(tmp_path):
             world.sql(
                 "INSERT INTO outbox VALUES (?, 1, 1) ON CONFLICT DO UPDATE SET attempts = attempts + 1", order["id"]
             )
+            world.sql("INSERT OR IGNORE INTO seen VALUES (?)", order["id"])
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
     assert service.verdict(redelivers) == {("outbox", "ends-otherwise")}
-    assert service.verdict(refuses_writes) == {("dead", "ends-otherwise"), ("outbox", "may-come")}
+    assert service.verdict(refuses_writes) == {("dead", "ends-otherwise"), ("outbox", "may-come"), ("seen", "may-come")}
 
 
 def test_a_finite_stock_differs_in_the_control_run_too(tmp_path):

@@ -144,7 +144,7 @@ def test_a_reported_failure_does_not_excuse_an_earlier_loss(tmp_path, schema):
     assert ("orders", "lost") in api.findings("broker-down")
 
 
-def test_a_reported_failure_does_not_excuse_a_dual_write(tmp_path):
+def test_a_reported_failure_does_not_let_a_dual_write_pass(tmp_path):
     def handle(world, request):
         insert(world, request.body)
         if world.is_hit("send-fails"):
@@ -154,7 +154,7 @@ def test_a_reported_failure_does_not_excuse_a_dual_write(tmp_path):
 
     api = drafted(tmp_path, handle, ORDER)
     add_to_description(api, '[episodes.endings]\n"api POST /orders.body.ok" = ["false"]')
-    assert api.findings("send-fails") == {("placed", "lost")}
+    assert api.findings("send-fails") == {("api POST /orders", "other-response"), ("placed", "other-response")}
 
 
 def test_a_row_that_the_missing_record_would_delete_is_no_finding(tmp_path):

@@ -171,10 +171,18 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
     tables = [output.name for output in load.last if output.is_table]
     for table in sorted(standard.outputs.intersection(tables).difference(standard.reads)):
         states = [[row for row in effects if row.output == table] for effects in standard.beginnings]
-        for column in () if promised.waives(table) else sorted(amounts.counts_writes(states)):
+        for column in () if promised.waives(table) else sorted(_counts_of_writes(states)):
             yield (
                 f"{table}.{column} rises by 1 with each write, so a repeated input is a finding there. If it is only a "
                 f'version, add "{table}.{column}" to [effects.waive].'
             )
     for says in blind_spots.of_standard(standard, promised, tables, repeats_a_key=repeats_a_key(seen.experiment.steps)):
         yield f"blind spot: {says}"
+
+
+def _counts_of_writes(states: amounts.States) -> set[str]:
+    """Return the fields that each of several steps raises by 1, in rows that have further data."""
+    of_steps = [move for of_step in amounts.moves_by_step(states) for move in of_step.items()]
+    rows = [row for state in states for row in state if row.key and len(row.cells) > len(row.key_cells) + 1]
+    counting = {path for row in rows for path, amount in row.amounts.items() if amount > 1}
+    return counting - {path for (_, path), move in of_steps if move != 1}
