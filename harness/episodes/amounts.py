@@ -43,7 +43,7 @@ def moves(before: Sequence[Effect], after: Sequence[Effect]) -> Moves:
         for effect in effects:
             for name, amount in _named_amounts(effect):
                 sums[name] += sign * amount
-    rounded = {name: amount if amount == int(amount) else Decimal(f"{amount:.6f}") for name, amount in sums.items()}
+    rounded = {name: Decimal(f"{amount:.6f}") for name, amount in sums.items()}
     return {name: amount for name, amount in rounded.items() if amount}
 
 

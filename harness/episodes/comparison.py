@@ -57,11 +57,7 @@ class Comparison:
         missing = tuple((Counter(expected) - Counter(actual)).elements())
         extra = tuple((Counter(actual) - Counter(expected)).elements())
         if strange := tuple(effect for effect in extra if effect not in expected):
-            changed = self._changed(output, missing, extra, length)
-            if changed.cls == "wrong-aggregate":
-                yield changed
-                return
-            # A doubt about other words covers neither the effects that are missing, nor those that are there twice.
+            # What is said of these effects covers neither the others that are missing, nor those that are there twice.
             replaced = _replaced_by(strange, missing)
             yield self._changed(output, replaced, strange, length)
             missing = tuple((Counter(missing) - Counter(replaced)).elements())
@@ -87,23 +83,41 @@ class Comparison:
             return difference.in_doubt("differs")  # a day or an hour has ended within the episode
         if self._standard.depends_on_batches:
             return difference
+        if self._is_state(output):
+            return self._changed_state(difference, fit, states, length)
         if fit:
-            return self._explained(difference, fit, states)
-        if self._standard.known.issuperset(extra) and self._is_state(output):
-            return replace(difference, happened="dropped", steps=self._standard.steps_writing(missing, length))
-        return replace(difference, cls="corrupted") if any(map(self._states.has_new_text, extra)) else difference
+            return self._changed_records(difference, fit, states)
+        return self._as_unexplained(difference)
 
-    def _explained(self, difference: Difference, fit: amounts.Fit, states: amounts.States) -> Difference:
+    def _changed_state(
+        self, difference: Difference, fit: amounts.Fit | None, states: amounts.States, length: int
+    ) -> Difference:
+        if fit:
+            difference = replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
+        elif self._standard.known.issuperset(difference.extra):
+            steps = self._standard.steps_writing(difference.missing, length)
+            return replace(difference, happened="dropped", steps=steps)
+        if self._states.may_be_codes(difference.extra, is_explained=bool(fit)):
+            return self._unless_set(difference, states)
+        return difference if fit else self._as_unexplained(difference)
+
+    def _changed_records(self, difference: Difference, fit: amounts.Fit, states: amounts.States) -> Difference:
+        """A lost state changes only the amounts of records, and so names no steps."""
         fitted = replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
-        if difference.output in self._tables and self._states.may_be_codes(difference.extra):
-            return self._unless_set(fitted, states)
-        if self._is_state(difference.output) or self._records_agree(fitted):
+        if fit.steps and self._records_agree(fitted):
             return fitted
-        return replace(difference, happened=fit.happened)
+        of_state = replace(difference, happened=fit.happened)
+        may_be_codes = self._states.may_be_codes(difference.extra, is_explained=True)
+        return self._unless_set(of_state, states) if may_be_codes else of_state
+
+    def _as_unexplained(self, difference: Difference) -> Difference:
+        has_new_text = any(map(self._states.has_new_text, difference.extra))
+        return replace(difference, cls="corrupted") if has_new_text else difference
 
     def _unless_set(self, fitted: Difference, states: amounts.States) -> Difference:
         """Return a difference as it is if its numbers are sums. A standard of version 1 has no histories that tell."""
-        are_sums, unmeasured = sums.are_added(fitted, self._standard, states)
+        experiment = sums.are_added if self._is_state(fitted.output) else sums.are_running
+        are_sums, unmeasured = experiment(fitted, self._standard, states)
         if are_sums or self._standard.given_numbers is None:
             return fitted
         if unmeasured and fitted.is_repeat:  # no run need wait a minute for that to go away
@@ -111,7 +125,7 @@ class Comparison:
         return fitted.as_other_ending(unmeasured)
 
     def _records_agree(self, fitted: Difference) -> bool:
-        """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
+        """Return whether a topic lacks or repeats the steps' records too."""
         added = (effect for step in fitted.steps for effect in self._standard.added_by(step))
         of_steps = len(on(fitted.output, added))
         surplus = len(fitted.extra) - len(fitted.missing)
@@ -162,9 +176,11 @@ class Comparison:
 
 
 def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[Effect, ...]:
-    """Return the missing effects in whose places these are."""
+    """Return the missing effects in whose places these are, or from which they differ only in amounts."""
     turned = Difference(output=strange[0].output, cls="corrupted", missing=tuple(strange), extra=tuple(missing))
-    return tuple(wanted for actual, wanted in turned.pairs() if actual and wanted)
+    paired = Counter(wanted for actual, wanted in turned.pairs() if actual and wanted)
+    shapes = amounts.without_amounts(strange)
+    return tuple((paired | Counter(effect for effect in missing if effect.without_amounts() in shapes)).elements())
 
 
 def _compare_order(output: str, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:

@@ -41,7 +41,7 @@ def unexplained(
         was_there = any(
             own == lost or (own.key and own[:2] == lost[:2]) for lost in difference.missing for own in earlier
         )
-        is_earlier_loss = difference.cls == "lost" and was_there and not difference.extra
+        is_earlier_loss = was_there and not difference.extra
         is_beside = is_earlier_loss or not difference.may_follow_from(steps)
         if is_beside or difference.is_allowed or _has_unlisted_value(difference, standard, promises):
             yield difference
@@ -55,7 +55,7 @@ def disagreeing(effects: Mapping[int, Sequence[Effect]], standard: Standard) -> 
     """Yield the rows whose amounts differ among some episodes, which have the same length and the same ending."""
     kinds = defaultdict[Effect, set[Effect]](set)
     for of_episode in effects.values():
-        for row in (effect for effect in standard.stored(of_episode) if effect.key):
+        for row in standard.stored(of_episode):
             kinds[row.without_amounts()].add(row)
     for episode, of_episode in effects.items():
         for row in standard.stored(of_episode):

@@ -17,7 +17,7 @@ def differences(
         if link.key:
             difference = _compare_order_of_key(link, missing, promises)
         else:
-            is_of_no_row = any(_names_no_row(link, usual, key_columns) for usual in expected if usual not in missing)
+            is_of_no_row = any(_names_no_row(link, usual, key_columns) for usual in expected)
             difference = _compare_places(link, missing, promises, is_of_no_row=is_of_no_row)
         if difference is not None:
             yield difference

@@ -24,9 +24,10 @@ def apply(difference: Difference, standard: Standard, promises: Promises, states
         return difference
     expected = amounts.without_amounts(difference.missing)
     actual = amounts.without_amounts(difference.extra)
-    if difference.happened == allowed and (allowed == "dropped" or actual >= expected):
+    is_of_steps = bool(states or difference.steps)  # on a topic, the records of those steps must show it too
+    if difference.happened == allowed and is_of_steps and (allowed == "dropped" or actual >= expected):
         return replace(difference, is_allowed=True)
-    if _cannot_be_given_by(allowed, difference, standard):
+    if _cannot_be_given_by(allowed, difference, standard, is_log=not states):
         return difference
     moved = amounts.moves(difference.missing, difference.extra)
     can_give = amounts.can_give(moved, states, allowed) if states and moved and actual == expected else None
@@ -36,8 +37,8 @@ def apply(difference: Difference, standard: Standard, promises: Promises, states
     return difference if are_sums else difference.in_doubt("guarantee", unmeasured)
 
 
-def _cannot_be_given_by(allowed: Happened, difference: Difference, standard: Standard) -> bool:
-    if difference.cls == "lost":  # equal records of one step may have been repeats in the standard
+def _cannot_be_given_by(allowed: Happened, difference: Difference, standard: Standard, *, is_log: bool) -> bool:
+    if difference.cls == "lost" and is_log:  # equal records of one step may have been repeats in the standard
         written = [effect for step in difference.steps for effect in standard.added_by(step)]
         return any(difference.missing.count(effect) >= written.count(effect) for effect in difference.missing)
     if difference.cls == "corrupted":  # a repeat adds records, and does not change their text

@@ -92,18 +92,18 @@ class Matcher:
         with_last = self._comparison.differences(copy.length, effects)
         without_last = self._comparison.differences(step, effects)
         begun = {difference.output for difference in _wrong(without_last) if self._shows(step, difference)}
-        if not begun:
-            is_hidden = _wrong(with_last) == _wrong(without_last)
-            return Match(differences=without_last, lengths=(step, copy.length) if is_hidden else (step,))
         if copy.ending == "rejected":
             differences = list(self._after_rejection(copy, begun, without_last, is_whole=not _wrong(with_last)))
+        elif not begun:
+            differences = list(without_last)
         elif self._batches.is_cut(step, effects):
             differences = list(self._batches.after_cut(step, with_last))
         elif self._lacks_its_rows(begun, with_last):
             differences = [_as_phantom(other, step) if other.output in begun else other for other in without_last]
         else:
             differences = list(with_last)
-        return Match(differences=differences, lengths=(step, copy.length))
+        may_have_effects = begun or _wrong(with_last) == _wrong(without_last)
+        return Match(differences=differences, lengths=(step, copy.length) if may_have_effects else (step,))
 
     def _shows(self, step: int, difference: Difference) -> bool:
         """Return whether a difference from the end before a step shows that this step has begun."""
@@ -118,18 +118,21 @@ class Matcher:
     def _after_rejection(
         self, copy: Copy, begun: set[str], differences: Sequence[Difference], *, is_whole: bool
     ) -> Iterator[Difference]:
-        """A rejection may leave something, such as a row in an audit log, unless another such rejection has not."""
+        """Only a call that is rejected alike shows what a rejection may leave, such as a row in an audit log."""
         standard = self._standard
         writes = set(range(standard.steps)).difference(standard.reading_steps)
-        of_clean_samples = {standard.statuses[step] for step in writes if not self._written_by(step)}
-        leaves_nothing = copy.status in of_clean_samples or (copy.length, copy.status) in self._clean_rejections
+        alike = [step for step in writes if standard.statuses[step] == copy.status]
+        may_leave = {effect.output for step in alike for effect in self._written_by(step)}
+        is_shown = alike or (copy.length, copy.status) in self._clean_rejections
         for difference in differences:
-            if difference.output not in begun:
-                yield difference
-            elif is_whole or (leaves_nothing and standard.known.issuperset(difference.extra)):
+            is_begun = difference.output in begun
+            is_of_success = is_shown and standard.known.issuperset(difference.extra)
+            if is_begun and (is_whole or (is_of_success and difference.output not in may_leave)):
                 yield _as_phantom(difference, copy.length - 1)
-            else:
+            elif is_begun or (difference.extra and difference.output in may_leave):
                 yield replace(difference, is_allowed=False).in_doubt("differs")
+            else:
+                yield difference
 
     def _lacks_its_rows(self, begun: set[str], with_last: Sequence[Difference]) -> bool:
         """The tables say whether a call has happened. But a table may follow from a topic, and then is only late."""

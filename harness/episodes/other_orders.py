@@ -93,6 +93,10 @@ class OtherOrders:
         signs = amounts.without_amounts(new) - amounts.without_amounts(usual)
         if signs and signs.isdisjoint(amounts.without_amounts(actual)):
             return False  # that order would have left something which the episode has not
+        of_end = amounts.moves(on(difference.output, usual.elements()), on(difference.output, measured.elements()))
+        moved = amounts.moves(list(comparable(difference.missing)), list(comparable(difference.extra)))
+        if difference.extra and any(amount * of_end.get(name, 0) < 0 for name, amount in moved.items()):
+            return False  # that order moves an amount the other way
         if difference.missing:
             return bool(comparable(difference.missing) & (usual - measured))
         return bool(on(difference.output, new))

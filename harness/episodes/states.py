@@ -12,8 +12,8 @@ from onceproof.harness.episodes.effect import OPENS, Effect, field_of, is_amount
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
-_CODE = re.compile(r"-?[0-9]{1,3}")
-_CODE_OF_VERSION_1 = re.compile(r"-?[0-9]{1,2}")  # whose standard does not say which numbers the samples have
+_SMALL = re.compile(r"-?[0-9]{1,3}")
+_TINY = re.compile(r"-?[0-9]{1,2}")
 _BITS = {"0", "1"}
 
 
@@ -50,10 +50,13 @@ class States:
         others = [field for field in fields if not self._is_flag(field)]
         return bool(fields) and (not others or (not is_explained and all(map(self._is_code, others))))
 
-    def may_be_codes(self, effects: Sequence[Effect]) -> bool:
-        """Return whether the new numbers of some effects may all stand for states, as 10, 20 and 30 may."""
+    def may_be_codes(self, effects: Sequence[Effect], *, is_explained: bool) -> bool:
+        """Return whether the new numbers of some effects may all stand for states, as 10, 20 and 30 may.
+
+        They may not if they follow the numbers in the samples, and dropped or repeated steps explain them too.
+        """
         fields = [field for effect in effects for field in self._unknown_fields(effect)]
-        return bool(fields) and all(map(self._is_code, fields))
+        return bool(fields) and all(map(self._is_code if is_explained else self._is_small, fields))
 
     def has_new_text(self, effect: Effect) -> bool:
         """Return whether a field has something unknown that is no number."""
@@ -88,16 +91,23 @@ class States:
         """
         is_word = not any(is_amount(usual) or OPENS in usual for usual in field.known)
         is_sole_table = self._outputs == {field.output} and field.output in self._tables
-        return len(field.known) <= 1 and (is_word or (field.known <= _BITS and not is_sole_table))
+        is_bit = field.known <= ({"0"} if is_sole_table else _BITS)
+        is_reset = field.text == "0" and all(map(_TINY.fullmatch, field.known))
+        return len(field.known) <= 1 and (is_word or is_bit or is_reset)
+
+    def _is_small(self, field: _Field) -> bool:
+        """A small number may stand for a state. A standard of version 1 keeps the limit of its release."""
+        pattern = _TINY if self._given is None else _SMALL
+        return all(map(pattern.fullmatch, (*field.known, field.text)))
 
     def _is_code(self, field: _Field) -> bool:
-        """A small number may stand for a state, unless that field follows the numbers in the samples."""
-        pattern = _CODE_OF_VERSION_1 if self._given is None else _CODE
-        if not all(map(pattern.fullmatch, (*field.known, field.text))):
+        """Return whether a small number does not follow those in the samples. One equal digit may be chance."""
+        if not self._is_small(field):
             return False
         numbers = sorted(map(int, field.known))
         steps = {abs(number) for number in numbers} | {higher - lower for lower, higher in combinations(numbers, 2)}
-        return set(map(str, steps - {0, 1})).isdisjoint(self._given or ())
+        in_samples = set(map(str, steps - {0, 1})).intersection(self._given or ())
+        return sum(map(len, in_samples)) <= 1
 
     def _state(self, row: Effect) -> tuple[str, frozenset[tuple[str, str]]]:
         """Return a row without its amounts, but with the fields that are only ever 0 or 1."""

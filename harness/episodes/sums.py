@@ -20,6 +20,15 @@ def are_added(difference: Difference, standard: Standard, states: States) -> tup
     return any(_has_added(end, difference.output, moved, states) for end in ends), unmeasured
 
 
+def are_running(difference: Difference, standard: Standard, states: States) -> tuple[bool, set[History]]:
+    """Return the same for the records of a topic: a running amount is another one after other steps."""
+    moved = amounts.moves(difference.missing, difference.extra)
+    ends, unmeasured = standard.ends_of(_telling_histories(moved, states))
+    usual = histories.comparable(states[-1]).keys()
+    new = histories.comparable(effect for end in ends for effect in end.effects).keys() - usual
+    return not amounts.without_amounts(new).isdisjoint(amounts.without_amounts(usual)), unmeasured
+
+
 def _telling_histories(moved: amounts.Moves, states: States) -> list[History]:
     length = len(states) - 1
     names = [of_step.keys() & moved.keys() for of_step in amounts.moves_by_step(states)]

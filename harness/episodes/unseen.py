@@ -37,7 +37,7 @@ class UnseenCalls:
         last = copy.length - 1
         added = Counter(self._standard.compared(self._standard.added_by(last), self._promises))
         undone = list(added - (Counter(effects) - Counter(self._standard.beginnings[last])))
-        if copy.ending and HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR and undone:
+        if HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR and undone:
             yield Difference(output=undone[0].output, cls="lost", missing=(undone[0],)).in_doubt("retry-refused")
 
     def _forgotten(self, copy: Copy) -> Iterator[Difference]:

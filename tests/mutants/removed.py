@@ -39,6 +39,7 @@ _OF_EPISODES = (
     "unit/test_overtaking",
     "unit/test_episode_misjudgements",
     "unit/test_numbers_and_endings",
+    "unit/test_codes_or_amounts",
     "unit/test_partial_calls",
     "unit/test_lists_in_reads",
     "unit/test_request_misjudgements",

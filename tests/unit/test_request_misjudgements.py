@@ -293,6 +293,22 @@ def test_a_rejection_that_leaves_what_a_rejected_sample_leaves_is_left_open(tmp_
     assert api.findings("conflict-after") == {("orders", "phantom"), ("attempts", "phantom")}
 
 
+def test_a_service_that_audits_its_rejections_may_leave_that_row_but_not_the_order(tmp_path):
+    def handle(world, request):
+        order = request.body["id"]
+        if world.sql("SELECT 1 FROM orders WHERE id = ?", order).fetchone() or world.is_hit("locked"):
+            world.sql("INSERT OR IGNORE INTO audit VALUES (?)", order)
+            return 409, None
+        insert(world, request.body)
+        if world.is_hit("conflict-after-commit"):
+            return 409, None
+        world.produce("placed", order, request.body)
+        return 201, None
+
+    api = drafted(tmp_path, handle, ORDER, ORDER, schema=f"{ORDERS} CREATE TABLE audit (id text PRIMARY KEY)")
+    assert (api.verdict("locked"), api.verdict("conflict-after-commit")) == ("unknown", "invalid")
+
+
 def test_a_customer_that_is_saved_before_its_order_needs_a_waiver(tmp_path):
     def handle(world, request):
         world.sql("INSERT OR IGNORE INTO customers VALUES (?)", request.body["who"])

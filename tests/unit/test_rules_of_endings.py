@@ -77,3 +77,13 @@ def test_an_ending_explains_no_unlisted_value_in_the_place_of_a_usual_one(usual,
 def test_an_ending_leaves_a_new_amount_of_a_usual_record_open(cells, has_invariants, left):
     difference = changed(PAYMENT, effect("events", "a", by="card", **cells))
     assert left_of(difference, has_invariants=has_invariants) == left
+
+
+def test_an_ending_explains_no_earlier_row_that_a_rejected_call_has_deleted():
+    assert left_of(Difference(output="bills", cls="phantom", missing=(CHARGED,))) == [("bills", "phantom")]
+
+
+@pytest.mark.parametrize(("refunds", "differing"), [(("100", "200"), [1, 2]), (("100", "100"), [])])
+def test_rows_without_a_key_must_have_the_same_amounts_after_the_same_ending(refunds, differing):
+    effects = {episode: [keyless("bills", refund=refund)] for episode, refund in enumerate(refunds, 1)}
+    assert [episode for episode, _ in endings.disagreeing(effects, SAGA)] == differing
