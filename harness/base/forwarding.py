@@ -16,6 +16,11 @@ _CONNECT_S = 2.0
 _POLL_S = 0.05
 Targets = str | Path | Callable[[int], str]
 Direction = Literal["request", "response"]
+Listener = Callable[[Direction, bytes], None]
+
+
+def ignore(_direction: Direction, _data: bytes) -> None:
+    """Be the listener of a connection whose bytes nobody reads."""
 
 
 class Forwarder(socketserver.ThreadingTCPServer):
@@ -23,7 +28,8 @@ class Forwarder(socketserver.ThreadingTCPServer):
 
     `targets` is `HOST:PORT,HOST:PORT`, or a function that returns these for the port of a client; none refuses it.
     It may also be the path of a Unix socket. `on_chunk` is called before some bytes are passed on, with their direction
-    and their number among the chunks of that direction on their connection, from 1.
+    and their number among the chunks of that direction on their connection, from 1. `new_listener` returns, for each
+    connection, what gets those bytes first.
     """
 
     allow_reuse_address = daemon_threads = True
@@ -34,7 +40,9 @@ class Forwarder(socketserver.ThreadingTCPServer):
         at: tuple[str, int] | Path,
         targets: Targets,
         on_chunk: Callable[[Direction, int], None] = lambda *_: None,
+        new_listener: Callable[[], Listener] = lambda: ignore,
     ) -> None:
+        self._new_listener = new_listener
         self._on_chunk = on_chunk
         self._targets, self._turns = targets, defaultdict[str, Iterator[int]](itertools.count)
         if isinstance(at, Path):
@@ -52,8 +60,9 @@ class Forwarder(socketserver.ThreadingTCPServer):
             target.settimeout(None)
             for end in (end for end in (request, target) if end.family != socket.AF_UNIX):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=self._copy, args=(target, request, "response"), daemon=True).start()
-            self._copy(request, target, "request")
+            listen = self._new_listener()
+            threading.Thread(target=self._copy, args=(target, request, "response", listen), daemon=True).start()
+            self._copy(request, target, "request", listen)
             target.shutdown(socket.SHUT_RDWR)  # `close` alone does not end the other thread's read
 
     def close(self) -> None:
@@ -70,10 +79,11 @@ class Forwarder(socketserver.ThreadingTCPServer):
             target.connect(str(targets))
             return target.dup()
 
-    def _copy(self, source: socket.socket, target: socket.socket, direction: Direction) -> None:
+    def _copy(self, source: socket.socket, target: socket.socket, direction: Direction, listen: Listener) -> None:
         numbers = itertools.count(1)
         with suppress(OSError):
             while data := source.recv(1 << 16):
+                listen(direction, data)
                 self._on_chunk(direction, next(numbers))
                 target.sendall(data)
         with suppress(OSError):

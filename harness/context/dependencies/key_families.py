@@ -18,6 +18,7 @@ from onceproof.harness.record.written import Written
 _SEGMENT = re.compile(r"[A-Za-z][A-Za-z_.-]{0,39}")
 _FIRST_WORD = re.compile(r"(?![a-fA-F]{8}-)[A-Za-z]{1,40}(?=[_./-])")  # a UUID may begin with letters
 _SEGMENTS_MAX = 3
+_NOTHING = re.compile("(?!)")
 
 
 def split(table: Written, sample_values: Collection[str]) -> Iterator[Written]:
@@ -26,6 +27,11 @@ def split(table: Written, sample_values: Collection[str]) -> Iterator[Written]:
     of_samples = re.compile(rf"(?i)(?<![a-z])(?:{'|'.join(words) or '(?!)'})(?![a-z])")
     for family, rows in grouped((_family(row["key"], of_samples), row) for row in table.items).items():
         yield replace(table, name=table.name + family, items=rows)
+
+
+def table_of(key: str) -> str:
+    """Return the family of one key, without knowing the samples."""
+    return _family(key, _NOTHING)
 
 
 def _family(key: str, of_samples: re.Pattern[str]) -> str:

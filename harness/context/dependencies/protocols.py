@@ -7,6 +7,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Protocol, runtime_checkable
 
+from onceproof.harness.context.operations.operation import OperationReader
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 
@@ -74,6 +75,15 @@ class Executing(Protocol):
 
     def execute(self, address: ServerAddress, script: str) -> None:
         """Execute and commit statements."""
+        ...
+
+
+@runtime_checkable
+class Labelling(Protocol):
+    """A kind that knows the protocol of its server. That of any other is read as HTTP, or gets coarse labels."""
+
+    def new_reader(self) -> OperationReader:
+        """Return what reads the operations of a new connection."""
         ...
 
 

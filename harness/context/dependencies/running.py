@@ -19,19 +19,22 @@ from onceproof.harness.context.dependencies.protocols import (
     DependencyKind,
     Executing,
     Expiring,
+    Labelling,
     Providing,
     Replicating,
 )
 from onceproof.harness.context.dependencies.server import Server, UsersServer
 from onceproof.harness.context.failures import Failures
+from onceproof.harness.context.operations.http import HttpReader
+from onceproof.harness.context.operations.recorder import Recorder
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import server_address, templates
 from onceproof.harness.model.applications.compose.servers import with_account
-from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.dependencies import DATABASE, DependencySpec
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.model.stores.databases import address
+from onceproof.harness.model.stores.databases import POSTGRESQL, address
 from onceproof.harness.record.events import DependencyUsed
 from onceproof.harness.record.written import Written
 
@@ -66,11 +69,21 @@ class Dependencies:
         for server in self.servers.values():
             server.start()
 
+    def record_operations(self) -> None:
+        """Record those of the declared ones and of the run's own database. Call it before `connect`."""
+        kinds = {name: self.kind(name) for name in self._scenario.readable_dependencies}
+        kinds[DATABASE] = kinds.get(DATABASE) or registry.dependency(POSTGRESQL)
+        for name in {*self._scenario.dependencies, DATABASE}:
+            kind = kinds.get(name)
+            self.links.recorders[name] = Recorder(name, kind.new_reader if isinstance(kind, Labelling) else HttpReader)
+
     def connect(self, failing: Collection[str] = ()) -> None:
         """Wait for the servers, and make the links to the declared ones and to those that are `failing` in this run."""
         addresses = {name: server.addresses() for name, server in self.servers.items()}
         linked = {name: found for name, found in addresses.items() if name in (*self._scenario.dependencies, *failing)}
         self.links.open(linked, self._states.with_name("dependency-links.json"), self._new_server)
+        for name in addresses.keys() & self.links.recorders.keys():
+            self.links.tap_only(name, addresses[name])
         for name in self._scenario.readable_dependencies:
             self._await_login(name)
 

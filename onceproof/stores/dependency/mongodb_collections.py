@@ -10,6 +10,7 @@ from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
+from onceproof.stores.dependency.mongodb_operations import MongoDbReader
 
 _OF_THE_SERVER = ("config", "local")
 _OF_ACCOUNTS = "admin"  # a URL may name it only to log in
@@ -21,6 +22,9 @@ class MongoDb:
     name: ClassVar = "mongodb"
     about: ClassVar = "MongoDB: all collections of the databases that the URL's user may see."
     blind_spot: ClassVar = "databases that the user of its URL may not see are not compared"
+
+    def new_reader(self) -> MongoDbReader:
+        return MongoDbReader()
 
     def require(self) -> None:
         drivers.load("pymongo", "mongodb")

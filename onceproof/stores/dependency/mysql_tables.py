@@ -13,6 +13,7 @@ from onceproof.harness.context import mysql_session
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
+from onceproof.stores.dependency.mysql_operations import MySqlReader
 
 _OWN_DATABASE = r"(?is)((?!\btable\b).)*\bcreate\s+(database|schema)\b"  # a script that begins by making one
 _HEAD_MAX = 10_000
@@ -48,6 +49,9 @@ class MySql:
     name: ClassVar = "mysql"
     about: ClassVar = "MySQL or MariaDB: all tables of the databases that the URL's user may see."
     blind_spot: ClassVar = "databases that the user of its URL may not see are not compared"
+
+    def new_reader(self) -> MySqlReader:
+        return MySqlReader()
 
     def require(self) -> None:
         drivers.load("mysql.connector", "mysql")

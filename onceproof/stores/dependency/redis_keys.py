@@ -17,6 +17,7 @@ from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
+from onceproof.stores.dependency.redis_operations import RedisReader
 
 _READS: dict[str, tuple[str, ...]] = {
     "string": ("GET",),
@@ -38,6 +39,9 @@ class Redis:
     blind_spot: ClassVar = "times to live, the order within lists and streams, and published messages are not compared"
     has_key_families: ClassVar = True
     may_be_cache: ClassVar = True
+
+    def new_reader(self) -> RedisReader:
+        return RedisReader()
 
     def require(self) -> None:
         drivers.load("redis", "redis")

@@ -20,6 +20,7 @@ from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.model.stores import databases
 from onceproof.harness.model.stores.databases import quoted
 from onceproof.harness.record.written import Written
+from onceproof.stores.table.postgresql_operations import PostgreSqlReader
 
 _DEFAULT = "postgres"
 _READER = "onceproof_reader"
@@ -56,6 +57,9 @@ class PostgreSql:
     about: ClassVar = "PostgreSQL: all tables of the URL's database, and of the other databases of its user."
     blind_spot: ClassVar = "other databases are compared only if the user of its URL owns them"
     store: ClassVar = "table"
+
+    def new_reader(self) -> PostgreSqlReader:
+        return PostgreSqlReader()
 
     def scan(self, address: ServerAddress) -> Iterator[Written]:
         yield from database_scan.tables(jdbc_url(address))

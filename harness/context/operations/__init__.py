@@ -1,0 +1,11 @@
+"""The operations of a program: its requests to servers, each with a label that has none of its values.
+
+    operation    what one is, and the protocol of those who read them from a connection
+    recorder     keeps the operations of all connections to one server
+    frames       cuts a stream of bytes into the messages of a protocol
+    sql          statements and transactions, for PostgreSQL and MySQL
+    http         calls of an API
+    kafka        the requests that the request proxy reports
+
+A kind of dependency has the reader of its own protocol.
+"""

@@ -1,0 +1,55 @@
+"""Read the statements of a connection to PostgreSQL, in its simple and its extended protocol."""
+
+from collections.abc import Iterator
+
+from onceproof.harness.base.forwarding import Direction
+from onceproof.harness.context.operations.frames import Frames
+from onceproof.harness.context.operations.operation import Operation, UnreadableProtocol
+from onceproof.harness.context.operations.sql import SqlSession
+
+_ASKS_FOR_ENCRYPTION = (80_877_103, 80_877_104)  # SSLRequest and GSSENCRequest
+_REFUSES_ENCRYPTION = b"N"
+
+
+class PostgreSqlReader:
+    """A statement is an operation when it is executed, and not when it is prepared."""
+
+    def __init__(self) -> None:
+        self._frames = Frames(self._size_of)
+        self._session = SqlSession()
+        self._has_started = False
+        self._has_asked_for_encryption = False
+        self._statements: dict[bytes, bytes] = {}
+        self._portals: dict[bytes, bytes] = {}
+
+    def read(self, direction: Direction, data: bytes) -> Iterator[Operation]:
+        """Yield the operations that these bytes complete. Raises UnreadableProtocol."""
+        if direction == "request":
+            for message in self._frames.add(data):
+                yield from self._session.execute(self._executed_by(message).decode(errors="replace"))
+        elif self._has_asked_for_encryption:
+            self._has_asked_for_encryption = False
+            if data != _REFUSES_ENCRYPTION:
+                raise UnreadableProtocol("it is encrypted")
+
+    def _size_of(self, data: bytearray) -> int | None:
+        """Until the session has started, a message has no byte for its type."""
+        start = int(self._has_started)
+        return start + int.from_bytes(data[start : start + 4]) if len(data) >= start + 4 else None
+
+    def _executed_by(self, message: bytes) -> bytes:
+        if not self._has_started:
+            self._has_asked_for_encryption = int.from_bytes(message[4:8]) in _ASKS_FOR_ENCRYPTION
+            self._has_started = not self._has_asked_for_encryption
+            return b""
+        texts = message[5:].split(b"\0", 2)
+        match message[:1]:
+            case b"Q":
+                return texts[0]
+            case b"P":
+                self._statements[texts[0]] = texts[1]
+            case b"B":
+                self._portals[texts[0]] = self._statements.get(texts[1], b"")
+            case b"E":  # a further one only fetches more rows
+                return self._portals.pop(texts[0], b"")
+        return b""

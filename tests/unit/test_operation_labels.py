@@ -1,0 +1,157 @@
+"""The labels of statements, calls and requests to Kafka, and how `init` shows them."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from onceproof.harness.context.operations import http, kafka
+from onceproof.harness.context.operations.http import HttpReader
+from onceproof.harness.context.operations.operation import Operation, Recorded
+from onceproof.harness.context.operations.recorder import Recorder
+from onceproof.harness.context.operations.sql import SqlSession
+from onceproof.harness.record import apis
+from onceproof.stores.dependency.mongodb_operations import MongoDbReader
+from onceproof.stores.dependency.mysql_operations import MySqlReader
+from onceproof.stores.dependency.redis_operations import RedisReader
+from onceproof.stores.table.postgresql_operations import PostgreSqlReader
+from onceproof.suite.drafting import operation_lines
+from onceproof.suite.drafting.sample_operations import SampleOperations
+
+
+def marked(operations):
+    return [f"{operation.label}{'*' * operation.is_write}" for operation in operations]
+
+
+@pytest.mark.parametrize(
+    ("text", "labels"),
+    [
+        ('insert into shop."Orders" values ($1) on conflict (id) do update set n = 1', ["INSERT INTO Orders*"]),
+        ("/* app */ UPDATE ONLY stock SET n = (SELECT 1 FROM other)", ["UPDATE stock*"]),
+        ("INSERT IGNORE seen VALUES ('a; DELETE FROM b')", ["INSERT INTO seen*"]),
+        ("SELECT extract(year FROM at), (SELECT 1) FROM orders FOR UPDATE", ["SELECT FROM orders"]),
+        ("SELECT EXISTS (SELECT 1 FROM inbox)", ["SELECT FROM inbox"]),
+        ("SELECT n FROM (SELECT n FROM stock) AS s", ["SELECT FROM stock"]),
+        (
+            "WITH a AS (DELETE FROM outbox RETURNING *) INSERT INTO sent TABLE a",
+            ["DELETE FROM outbox and INSERT INTO sent*"],
+        ),
+        ("SELECT shop.place_order($1)", ["SELECT place_order()*"]),
+        ("BEGIN; SELECT pg_advisory_xact_lock(7); COMMIT", ["SELECT pg_advisory_xact_lock()"]),
+        ("SELECT 1; SET search_path = shop; SHOW ALL;", []),
+        ("INSERT INTO notes VALUES ('never closed", ["INSERT INTO notes*"]),
+        ("BEGIN; SELECT n FROM stock; COMMIT", ["SELECT FROM stock"]),
+        ("START TRANSACTION; CALL ship(1); ROLLBACK TO s; END", ["CALL ship", "COMMIT of ship*"]),
+        ("BEGIN; COMMIT; DELETE FROM a", ["DELETE FROM a*"]),
+        ("SET autocommit=0; DELETE FROM a; COMMIT; DELETE FROM b", ["DELETE FROM a", "COMMIT of a*", "DELETE FROM b"]),
+        ("SET @@session.autocommit = OFF; DELETE FROM a; SET autocommit = 1", ["DELETE FROM a", "COMMIT of a*"]),
+    ],
+)
+def test_statements(text, labels):
+    assert marked(SqlSession().execute(text)) == labels
+
+
+def test_a_shape_depends_on_the_words_of_a_statement_and_not_on_its_values():
+    def shape(text):
+        [operation] = SqlSession().execute(text)
+        return operation.shape
+
+    assert shape("INSERT INTO t VALUES (1, 'a')") == shape("INSERT INTO t VALUES (-2.5, NULL), ($1, $2)")
+    assert shape("UPDATE t SET sent = 1") != shape("UPDATE t SET paid = 1")
+
+
+@pytest.mark.parametrize(
+    ("target", "label"),
+    [
+        ("/v1/orders/A-1001/refunds?key=s3cret", "/v1/orders/:id/refunds"),
+        ("/services/TABCDEF/xoxbQrStUvWx/sendMessage", "/services/:id/:id/sendMessage"),
+        ("http://user:s3cret@host/users/ann@example.com/_bulk", "/users/:id/_bulk"),
+    ],
+)
+def test_a_route_has_no_id_and_no_token(target, label):
+    assert http.of_call("POST", target) == Operation(f"POST {label}", is_write=True)
+
+
+def recorded_of(new_reader, chunks):
+    recorder = Recorder("db", new_reader)
+    listen = recorder.new_listener()
+    for direction, data in chunks:
+        listen(direction, data)
+    return [recorded.operation for recorded in recorder.recorded]
+
+
+def of_postgresql(kind, *texts):
+    body = b"".join(text + b"\0" for text in texts)
+    return kind + (len(body) + 4).to_bytes(4) + body
+
+
+def of_mysql(number, payload):
+    return len(payload).to_bytes(3, "little") + bytes([number]) + payload
+
+
+_STARTUP = of_postgresql(b"", b"\0\3\0\0user", b"shop")
+_EXTENDED = of_postgresql(b"P", b"", b"DELETE FROM a") + of_postgresql(b"B", b"", b"") + 2 * of_postgresql(b"E", b"")
+_CHUNKED = b"POST /a HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n3\r\nGET\r\n0\r\n\r\n"
+STREAMS = [
+    (
+        PostgreSqlReader,
+        _STARTUP + _EXTENDED + of_postgresql(b"Q", b"DELETE FROM b"),
+        ["DELETE FROM a*", "DELETE FROM b*"],
+    ),
+    (MySqlReader, of_mysql(1, bytes(32)) + of_mysql(0, b"\3\0\1DELETE FROM a"), ["DELETE FROM a*"]),
+    (RedisReader, b"*2\r\n$4\r\nAUTH\r\n$2\r\npw\r\n*2\r\n$3\r\nDEL\r\n$3\r\na:1\r\n", ["DEL a*"]),
+    (HttpReader, _CHUNKED + b"GET /b HTTP/1.1\r\nhost: x\r\n\r\n", ["POST /a*", "GET /b"]),
+]
+
+
+@pytest.mark.parametrize(("new_reader", "stream", "labels"), STREAMS)
+def test_it_does_not_matter_where_the_network_divides_a_stream(new_reader, stream, labels):
+    for cut in range(len(b"POST /"), len(stream)):
+        assert marked(recorded_of(new_reader, [("request", stream[:cut]), ("request", stream[cut:])])) == labels
+
+
+def test_an_encrypted_connection_to_postgresql_gets_coarse_labels():
+    asks_for_tls = (8).to_bytes(4) + (80_877_103).to_bytes(4)
+    chunks = [("request", asks_for_tls), ("response", b"S"), ("request", bytes(20)), ("request", bytes(20))]
+    assert recorded_of(PostgreSqlReader, chunks) == [Operation("a request of under 32 bytes", True, is_coarse=True)]
+
+
+@pytest.mark.parametrize("new_reader", [PostgreSqlReader, MySqlReader, RedisReader, MongoDbReader, HttpReader])
+@given(st.lists(st.tuples(st.sampled_from(["request", "response"]), st.binary(min_size=1))))
+def test_no_bytes_disturb_a_connection(new_reader, chunks):
+    assert len(recorded_of(new_reader, chunks)) <= sum(len(data) for _, data in chunks)
+
+
+_OFFSETS = {"topics": [{"name": "orders", "partitions": [{"partitionIndex": 0}]}]}
+
+
+@pytest.mark.parametrize(
+    ("api", "body", "labels"),
+    [
+        (apis.PRODUCE, {"batches": [{"topic": "paid", "transactional": False}] * 2}, ["Produce to paid*"]),
+        (apis.PRODUCE, {"batches": [{"topic": "paid", "transactional": True}]}, ["Produce to paid"]),
+        (apis.OFFSET_COMMIT, _OFFSETS, ["OffsetCommit of orders*"]),
+        (apis.TXN_OFFSET_COMMIT, _OFFSETS, ["TxnOffsetCommit of orders"]),
+        (apis.END_TXN, {"committed": True}, ["EndTxn (commit)*"]),
+        (apis.SHARE_FETCH, _OFFSETS, []),
+        (apis.FETCH, _OFFSETS, []),
+    ],
+)
+def test_requests_to_kafka(api, body, labels):
+    assert marked(filter(None, [kafka.of_request(api, body)])) == labels
+
+
+def test_init_shows_each_list_once_and_says_what_it_lacks():
+    read = Recorded(0, "database", Operation("SELECT FROM stock", is_write=False))
+    unknown = Recorded(0, "cache", Operation("a request of under 32 bytes", is_write=True, is_coarse=True))
+    operations = SampleOperations(of_steps=[[read, read, unknown], [], [read, read, unknown]], idle=[read, read])
+    assert [line for step in range(4) for line in operation_lines.of_step(operations, step, "")] == [
+        "operations: SELECT FROM stock (2 times), cache: a request of under 32 bytes*",
+        "operations: none",
+        "operations: as for sample 1",
+        "operations: not recorded, since the earlier samples took long",
+    ]
+    assert list(operation_lines.notes(operations)) == [
+        "While idle, it repeats: SELECT FROM stock",
+        "An operation with * can have a lasting effect.",
+        "The labels for cache are coarser, since its protocol is encrypted or unknown.",
+    ]
