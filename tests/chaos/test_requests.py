@@ -153,6 +153,16 @@ def test_a_mistake_is_found_and_its_fix_passes(tmp_path, arguments, plan, findin
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
+def test_init_lists_the_operations_of_a_request_as_the_tutorial_has_them(tmp_path):
+    shop = shutil.copytree(SHOP, tmp_path / "shop")
+    done = onceproof(shop, "init", "chaos", "--sample=orders.http", "--yes=*.repeats", "--", "python", "dual_write.py")
+    tutorial = (SHOP.parents[1] / "docs" / "tutorials" / "outbox.md").read_text()
+    [operations] = (line for line in tutorial.splitlines() if line.startswith("       operations: "))
+    assert operations in done.stdout.splitlines(), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
 def test_init_waits_for_a_slow_relay_beside_a_consumer(tmp_path):
     shop = shutil.copytree(SHOP, tmp_path / "shop")
     relay = shop / "outbox.py"

@@ -8,7 +8,7 @@ import queue
 import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import Any, Literal, Protocol
 
@@ -40,6 +40,7 @@ class Reply:
     worker: int | None = None
     retry_after_s: float = 0.0
     may_still_run: bool = False
+    at: float = field(default_factory=time.monotonic, compare=False)
 
 
 class Callee(Protocol):

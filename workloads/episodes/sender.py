@@ -20,7 +20,7 @@ from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import VARIANTS
 from onceproof.harness.episodes.requests import MissingReference
 from onceproof.workloads.episodes.called_input import CalledInput, Session
-from onceproof.workloads.episodes.caller import Result
+from onceproof.workloads.episodes.caller import Reply, Result
 from onceproof.workloads.episodes.resending import Placed, Resending
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.load import Record
@@ -95,6 +95,7 @@ class Sender:
         self._called = called or {}
         self._responses = responses
         self.failures: list[str] = []
+        self.last_reply: Reply | None = None
         self._script = script
         self._steps = script.renaming.steps
         self._key_slots = [script.renaming.key_slots(step) for step in self._steps]
@@ -279,6 +280,7 @@ class Sender:
         assert call is not None
         episode.is_calling = False
         copy.ended = time.monotonic()
+        self.last_reply = result.reply
         copy.retried |= result.is_retried
         episode.statuses[step] = result.reply.status
         self._note_reads(episode)

@@ -20,6 +20,7 @@ from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
 from onceproof.workloads.episodes.called_input import CalledInput
+from onceproof.workloads.episodes.caller import Reply
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
 from onceproof.workloads.episodes.sender import Limits, Sender
@@ -95,6 +96,7 @@ class Rig:
         self.safe_quiet_s = 0
         self.statuses: dict[int, list[int]] = {}
         self.failures: Sequence[str] = ()
+        self.last_reply: Reply | None = None
         self._streams: dict[str, Stream] = {}
         self._responses: dict[tuple[str, int], Any] = {}
         self._news: News | None = None
@@ -183,6 +185,7 @@ class Rig:
         self._news = News(renaming, copies, began_s=self.timestamp_ms / 1000)
         self.sent = {name: stream.sent for name, stream in self._streams.items()}
         self.failures = sender.failures
+        self.last_reply = sender.last_reply
         if lacking := sum(stream.unacknowledged for stream in self._streams.values()):
             raise HarnessError(f"the brokers have not acknowledged {counted(lacking, 'input')} of the episodes")
 

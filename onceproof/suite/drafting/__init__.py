@@ -11,7 +11,8 @@
     experiment                    finds the fields that a copy of the samples must rename
     observation                   all that was seen; what follows needs no cluster
     behaviour, stages, endpoints  the keys of `[app]`, and those of `[inputs]` and `[outputs]`
-    learned                       what each sample caused
+    sample_operations             what each sample makes the program do
+    learned, operation_lines      what each sample caused, and how its operations are shown
     questions, effect_questions   what only the user can decide
     draft, text                   all steps in their order, and the file with its comments
 

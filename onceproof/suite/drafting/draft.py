@@ -88,7 +88,7 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     questions = list(change_events.questions(seen.experiment, waivers))
     positions = change_events.positions(seen.experiment)  # while they are in question, nothing else asks about them
     given = replace(given, waivers=[*waivers, *positions])
-    if lines := list(learned.lines(seen.experiment, given)):
+    if lines := list(learned.lines(seen.experiment, given, seen.operations)):
         say("\n".join(["What each sample caused. Please check it, since every run takes this for right:", *lines, ""]))
     tables = _beginning(seen)
     servers.describe(seen.start, tables, folder)

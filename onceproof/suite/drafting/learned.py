@@ -9,7 +9,9 @@ from onceproof.harness.episodes import words
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
+from onceproof.suite.drafting import operation_lines
 from onceproof.suite.drafting.experiment.conduct import Experiment
+from onceproof.suite.drafting.sample_operations import SampleOperations
 
 _SHOWN_MAX = 8
 
@@ -59,14 +61,16 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
     return caused
 
 
-def lines(experiment: Experiment, promises: Promises) -> Iterator[str]:
-    """Yield each sample with its effects."""
+def lines(experiment: Experiment, promises: Promises, operations: SampleOperations) -> Iterator[str]:
+    """Yield each sample with its effects and its operations."""
     for number, (step, caused) in enumerate(zip(experiment.steps, of_samples(experiment, promises), strict=False), 1):
         yield f"{number:>3}  {words.of_step(step)}"
         changes = list(_changes(caused)) or ["nothing"]
         yield from (f"       {change}" for change in changes[:_SHOWN_MAX])
         if len(changes) > _SHOWN_MAX:
             yield f"       and {len(changes) - _SHOWN_MAX:,} more"
+        yield from operation_lines.of_step(operations, number - 1, indent=" " * 7)
+    yield from operation_lines.notes(operations)
 
 
 def _changes(caused: Caused) -> Iterator[str]:

@@ -9,6 +9,7 @@ from onceproof.suite.drafting.experiment.conduct import Experiment
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.offers import Taken
 from onceproof.suite.drafting.programs import Program
+from onceproof.suite.drafting.sample_operations import NONE_RECORDED, SampleOperations
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
@@ -63,6 +64,7 @@ class Observation:
     programs: Sequence[Program] = ()
     ports: Mapping[str, int] = field(default_factory=dict)
     stops_at_poison: bool = False
+    operations: SampleOperations = NONE_RECORDED
 
     @property
     def takes_calls(self) -> bool:

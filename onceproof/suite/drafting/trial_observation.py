@@ -79,4 +79,5 @@ def of_trial(trial: Trial, fed: Fed) -> Observation:
         programs=trial.programs,
         ports=trial.ports,
         stops_at_poison=stops_at_poison,
+        operations=fed.operations,
     )

@@ -2,7 +2,7 @@
 
 import re
 import time
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -11,6 +11,8 @@ from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.context import databases
 from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.operations import http
+from onceproof.harness.context.operations.operation import Recorded
 from onceproof.harness.model.applications.setup import Moment
 from onceproof.harness.model.stores.databases import is_sqlite_file
 from onceproof.run import setup
@@ -24,6 +26,7 @@ from onceproof.suite.drafting.observation import Calls
 from onceproof.suite.drafting.offers import Offers
 from onceproof.suite.drafting.programs import Program, Readiness
 from onceproof.suite.drafting.replication import SlotWatch
+from onceproof.suite.drafting.sample_operations import NONE_RECORDED, Recording, SampleOperations
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.trial_program import TrialProgram
@@ -44,6 +47,7 @@ class Fed:
     preloaded: Set[str]
     experiment: Experiment
     program: TrialProgram
+    operations: SampleOperations
 
 
 class Trial:
@@ -88,6 +92,7 @@ class Trial:
             self.servers.database = databases.url(run.plan, run.cluster, run.folder)
         named_topics = [given.topic for given in samples if given.topic and given.records]
         self.watch.admit([*named_topics, *self.start.topics])
+        run.dependencies.record_operations()
         self.instances.prepare()
         urls = {given.topic: self.servers.url_for_sql(given, self.start) for given in samples if given.transactions}
         self._start_programs(samples)
@@ -132,9 +137,32 @@ class Trial:
             experimenter.search()
             program.expect_no_exit(expects=False)
         experiment = experimenter.conclude(spreads=program.pace.is_quick)
+        operations = self._record_operations(rig, experiment, program)
         for line in self.watch.exits():
             self._say(line)
-        return Fed(inputs=inputs, preloaded=preloaded.keys(), experiment=experiment, program=program)
+        return Fed(
+            inputs=inputs, preloaded=preloaded.keys(), experiment=experiment, program=program, operations=operations
+        )
+
+    def _record_operations(self, rig: Rig, experiment: Experiment, program: TrialProgram) -> SampleOperations:
+        if experiment.load is None:
+            return NONE_RECORDED
+        self._say("sending one more copy, to record its operations")
+        waivers = (*self.start.waivers, *change_events.LIKELY_POSITIONS)
+        recording = Recording(rig, experiment.load, self._operations, settle_s=experiment.settle_s, waivers=waivers)
+        return recording.record(commits_late="member" in self.watch.traffic.commits and not program.pace.is_quick)
+
+    def _operations(self) -> Iterator[Recorded]:
+        """Yield all operations of the programs so far."""
+        self.watch.pump()
+        yield from self.watch.operations
+        for recorder in self.run.dependencies.links.recorders.values():
+            yield from recorder.recorded.copy()
+        stores: Mapping[str, Any] = self.run.context.stores
+        for api in self.start.apis:
+            yield from (
+                Recorded(call.at, api.name, http.of_call(call.method, call.path)) for call in stores[api.name].calls()
+            )
 
     def _await_relay(self, settle_s: float) -> None:
         """Raise EffectsCameLate if the calls reach a topic only now, and DeadlineError if it uses no topic at all."""

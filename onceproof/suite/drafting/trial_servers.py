@@ -7,6 +7,7 @@ from onceproof.harness.cluster.network import topology
 from onceproof.harness.context import replication
 from onceproof.harness.context.dependencies.of_run import ClusterDatabase
 from onceproof.harness.context.instances import Instances
+from onceproof.harness.model.applications.dependencies import DATABASE
 from onceproof.harness.model.stores.databases import is_sqlite
 from onceproof.run.run import Run
 from onceproof.suite.drafting.offers import Server
@@ -48,7 +49,9 @@ class TrialServers:
                 self._run.dependencies.servers["offered database"] = database
                 database.start()
                 self.database = topology.database(cluster.address.ports, topology.OBSERVER_LANE)
-        return topology.database(cluster.address.ports, lane).split("/")[2]
+            direct = topology.database(cluster.address.ports, lane).split("/")[2]
+            self._run.dependencies.links.tap_only(DATABASE, [direct])
+        return self._run.dependencies.links.route(direct)
 
     def url_for_sql(self, samples: Samples, start: Start) -> str:
         """Return the URL of the database in which SQL samples are executed. Raises BadInput."""

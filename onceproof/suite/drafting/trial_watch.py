@@ -22,6 +22,8 @@ from onceproof.harness.context.dependencies.guard import UndeclaredServer
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error, tail
+from onceproof.harness.context.operations import kafka
+from onceproof.harness.context.operations.operation import Recorded
 from onceproof.harness.judge import contradictions
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready
@@ -42,7 +44,7 @@ _EXPECTS_TOPICS = "if it expects a topic to exist, add --topic NAME"
 
 
 class TrialWatch:
-    """`traffic` and `footprint` are those of all programs, and `topics` were created for them."""
+    """`traffic`, `footprint` and the `operations` on Kafka are of all programs, for which `topics` were created."""
 
     def __init__(
         self,
@@ -70,6 +72,7 @@ class TrialWatch:
         self.traffic = Traffic()
         self.footprint = Footprint()
         self.topics: list[str] = []
+        self.operations: list[Recorded] = []
 
     def start_program(self, worker: int) -> None:
         """Start a program, and watch it from now on."""
@@ -157,6 +160,8 @@ class TrialWatch:
                 old_clients.check(event["api"], event["version"])
                 body = self._named(event["body"])
                 self.traffic.on_request(event["api"], body, event["at"])
+                if operation := kafka.of_request(event["api"], body):
+                    self.operations.append(Recorded(event["at"], "", operation))
                 if program is not None:
                     program.on_request(event["api"], body, event["at"])
                     self.traffic.of_connect |= program.storage_topics - self.assigned()
