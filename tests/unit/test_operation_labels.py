@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from onceproof.harness.context.dependencies import key_families
 from onceproof.harness.context.operations import http, kafka
 from onceproof.harness.context.operations.http import HttpReader
 from onceproof.harness.context.operations.operation import Operation, Recorded
@@ -42,17 +43,30 @@ def marked(operations):
         ("BEGIN; SELECT n FROM stock; COMMIT", ["SELECT FROM stock"]),
         ("START TRANSACTION; CALL ship(1); ROLLBACK TO s; END", ["CALL ship", "COMMIT of ship*"]),
         ("BEGIN; COMMIT; DELETE FROM a", ["DELETE FROM a*"]),
+        (
+            "SELECT * FROM pay(1); SELECT * FROM unnest($1); SELECT coalesce(1)",
+            ["SELECT pay()*", "SELECT unnest()", "SELECT coalesce()"],
+        ),
+        ("SELECT 1 IS DISTINCT FROM id FROM t; COPY t TO STDOUT", ["SELECT FROM t", "COPY t TO STDOUT"]),
+        ("delete o1_0 from outbox o1_0; INSERT INTO '' VALUES (1)", ["DELETE FROM outbox*", "INSERT INTO*"]),
+        ("LOAD DATA INFILE 'f' INTO TABLE t; NOTIFY news", ["LOAD*", "NOTIFY*"]),
+        ("BEGIN; COMMIT AND CHAIN; DELETE FROM a", ["DELETE FROM a"]),
+        (
+            "XA START 'x'; DELETE FROM a; XA END 'x'; XA PREPARE 'x'; XA COMMIT 'x'",
+            ["DELETE FROM a", "PREPARE of a*", "COMMIT PREPARED*"],
+        ),
+        ("BEGIN; DELETE FROM a; TRUNCATE b; ROLLBACK", ["DELETE FROM a", "COMMIT of a*", "TRUNCATE b*"]),
         ("SET autocommit=0; DELETE FROM a; COMMIT; DELETE FROM b", ["DELETE FROM a", "COMMIT of a*", "DELETE FROM b"]),
         ("SET @@session.autocommit = OFF; DELETE FROM a; SET autocommit = 1", ["DELETE FROM a", "COMMIT of a*"]),
     ],
 )
 def test_statements(text, labels):
-    assert marked(SqlSession().execute(text)) == labels
+    assert marked(SqlSession().in_mysql(text)) == labels
 
 
 def test_a_shape_depends_on_the_words_of_a_statement_and_not_on_its_values():
     def shape(text):
-        [operation] = SqlSession().execute(text)
+        [operation] = SqlSession().in_mysql(text)
         return operation.shape
 
     assert shape("INSERT INTO t VALUES (1, 'a')") == shape("INSERT INTO t VALUES (-2.5, NULL), ($1, $2)")
@@ -69,6 +83,13 @@ def test_a_shape_depends_on_the_words_of_a_statement_and_not_on_its_values():
 )
 def test_a_route_has_no_id_and_no_token(target, label):
     assert http.of_call("POST", target) == Operation(f"POST {label}", is_write=True)
+
+
+@pytest.mark.parametrize(
+    ("key", "label"), [("shop:seen:17", "shop.seen"), ("session:sEcReT", "session"), ("user:ann.lee:cart", "user")]
+)
+def test_the_label_of_a_key_has_no_value(key, label):
+    assert key_families.label_of(key) == label
 
 
 def recorded_of(new_reader, chunks):
@@ -89,7 +110,12 @@ def of_mysql(number, payload):
 
 
 _STARTUP = of_postgresql(b"", b"\0\3\0\0user", b"shop")
-_EXTENDED = of_postgresql(b"P", b"", b"DELETE FROM a") + of_postgresql(b"B", b"", b"") + 2 * of_postgresql(b"E", b"")
+_EXTENDED = (
+    of_postgresql(b"P", b"", b"DELETE FROM a")
+    + of_postgresql(b"B", b"", b"")
+    + 2 * of_postgresql(b"E", b"")
+    + of_postgresql(b"S")
+)
 _CHUNKED = b"POST /a HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n3\r\nGET\r\n0\r\n\r\n"
 STREAMS = [
     (

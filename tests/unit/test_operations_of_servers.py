@@ -72,13 +72,18 @@ def test_postgresql_before_and_after_its_driver_prepares_statements(start):
             connection.commit()
             assert server.take() == OF_AN_ORDER
         connection.execute("DELETE FROM outbox")
-        connection.rollback()
+        with pytest.raises(psycopg.errors.DivisionByZero):
+            connection.execute("SELECT 1 / 0")
+        connection.commit()
+        assert server.take() == [("DELETE FROM outbox", False), ("ROLLBACK of outbox", False)]
         connection.autocommit = True
-        connection.cursor().executemany("UPDATE public.orders SET note = %s", [["a"], ["b"]])
+        connection.execute("UPDATE public.orders SET note = %s", ["a"])
+        connection.execute("DELETE FROM orders; DELETE FROM outbox")
     assert server.take() == [
+        ("UPDATE orders", True),
+        ("DELETE FROM orders", False),
         ("DELETE FROM outbox", False),
-        ("ROLLBACK of outbox", False),
-        *[("UPDATE orders", True)] * 2,
+        ("COMMIT of orders+outbox", True),
     ]
 
 

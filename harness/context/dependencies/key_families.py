@@ -29,9 +29,10 @@ def split(table: Written, sample_values: Collection[str]) -> Iterator[Written]:
         yield replace(table, name=table.name + family, items=rows)
 
 
-def table_of(key: str) -> str:
-    """Return the family of one key, without knowing the samples."""
-    return _family(key, _NOTHING)
+def label_of(key: str) -> str:
+    """Return the family of a key without knowing the samples. Without a digit, any later segment may be a value."""
+    has_id = any(map(str.isdigit, key))
+    return _family(key if has_id else key.partition(":")[0], _NOTHING)
 
 
 def _family(key: str, of_samples: re.Pattern[str]) -> str:

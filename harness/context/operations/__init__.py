@@ -3,7 +3,8 @@
     operation    what one is, and the protocol of those who read them from a connection
     recorder     keeps the operations of all connections to one server
     frames       cuts a stream of bytes into the messages of a protocol
-    sql          statements and transactions, for PostgreSQL and MySQL
+    statements   what an SQL statement does
+    sql          the transactions of a session of PostgreSQL or MySQL
     http         calls of an API
     kafka        the requests that the request proxy reports
 

@@ -12,6 +12,7 @@ _OP_QUERY, _OP_MSG = 2004, 2013  # drivers use the former only to say hello
 _SECTIONS_START = 20
 _BODY = 0
 _WRITES = ("insert", "update", "delete", "findAndModify", "findandmodify", "bulkWrite")
+_DEFINITIONS = ("create", "createIndexes", "drop", "dropIndexes", "dropDatabase", "renameCollection")
 _READS = ("find", "aggregate", "count", "distinct")
 _ENDS = ("commitTransaction", "abortTransaction")
 
@@ -50,8 +51,8 @@ def _of_command(body: Mapping[str, Any]) -> Iterator[Operation]:
     command, collection = next(iter(body.items()))
     if command in _ENDS:
         yield Operation(command, is_write=command == _ENDS[0])
-    elif command in (*_WRITES, *_READS):
+    elif command in (*_WRITES, *_DEFINITIONS, *_READS):
         stores_result = any("$merge" in stage or "$out" in stage for stage in body.get("pipeline", ()))
         is_in_transaction = body.get("autocommit") is False
         label = f"{command} {collection}" if isinstance(collection, str) else command
-        yield Operation(label, is_write=(command in _WRITES or stores_result) and not is_in_transaction)
+        yield Operation(label, is_write=(command not in _READS or stores_result) and not is_in_transaction)

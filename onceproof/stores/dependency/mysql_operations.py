@@ -34,7 +34,7 @@ class MySqlReader:
         if direction == "request":
             for packet in self._frames.add(data):
                 text = self._executed_by(packet).decode(errors="replace")
-                yield from self._session.execute(_NOT_POSTGRESQL.sub(_as_in_postgresql, text))
+                yield from self._session.in_mysql(_NOT_POSTGRESQL.sub(_as_in_postgresql, text))
         elif self._is_preparing:
             self._is_preparing = False
             if data[_HEADER_BYTES] == 0:

@@ -11,12 +11,12 @@ from onceproof.harness.context.operations.operation import Operation, Unreadable
 _COMMAND = re.compile(r"[A-Z][A-Z_.]{1,30}")
 _WITHOUT_DATA = re.compile(
     "AUTH|HELLO|CLIENT|SELECT|PING|ECHO|INFO|COMMAND|CONFIG|CLUSTER|QUIT|RESET|SCRIPT|TIME|READONLY|UNWATCH|WAIT|SCAN"
-    "|KEYS|DBSIZE|[PS]?(UN)?SUBSCRIBE"
+    "|KEYS|DBSIZE|OBJECT|MEMORY|ROLE|ACL|XINFO|[PS]?(UN)?SUBSCRIBE"
 )
 _READS = re.compile(
     "M?GET|GETRANGE|GETBIT|BITCOUNT|STRLEN|EXISTS|TYPE|P?TTL|WATCH|HM?GET|HGETALL|HEXISTS|HKEYS|HVALS|[HLX]LEN|LRANGE"
     "|LINDEX|LPOS|SMEMBERS|SM?ISMEMBER|[SZ]CARD|ZM?SCORE|ZCOUNT|Z(REV)?RANK|[XZ](REV)?RANGE(BYSCORE|BYLEX)?|[HSZ]SCAN"
-    r"|PFCOUNT|XREAD|XPENDING|JSON\.M?GET|\w+_RO"
+    r"|S(INTER|UNION|DIFF)(CARD)?|\w+RAND(MEMBER|FIELD)|GEO(POS|DIST|HASH|SEARCH)|HSTRLEN|P?EXPIRETIME|PFCOUNT|XREAD|XPENDING|JSON\.M?GET|\w+_RO"
 )
 _SCRIPTS = ("EVAL", "FCALL")
 _ARRAY = b"*"
@@ -35,7 +35,7 @@ class RedisReader:
             command, *arguments = (message[word].decode(errors="replace") for word in _command(message)[0])
             if not _COMMAND.fullmatch(command.upper()):
                 raise UnreadableProtocol("no command")
-            yield from self._of_command(command.upper(), arguments)
+            yield from self._of_command(command.upper().replace("EVALSHA", "EVAL"), arguments)
 
     def _of_command(self, command: str, arguments: list[str]) -> Iterator[Operation]:
         if command in ("MULTI", "EXEC", "DISCARD"):
@@ -43,7 +43,7 @@ class RedisReader:
             if written:
                 yield Operation(f"{command} of {'+'.join(dict.fromkeys(written))}", is_write=command == "EXEC")
         elif not _WITHOUT_DATA.fullmatch(command):
-            table = key_families.table_of(_first_key(command, arguments))
+            table = key_families.label_of(_first_key(command, arguments))
             writes = not _READS.fullmatch(command)
             if writes and self._queued is not None:
                 self._queued.append(table)
@@ -55,7 +55,9 @@ def _first_key(command: str, arguments: list[str]) -> str:
     if command.startswith(_SCRIPTS):  # the script, the number of its keys, and those
         keys = arguments[2 : 2 + int(arguments[1])]
     elif command.startswith("XREAD"):
-        keys = arguments[words.index("STREAMS") + 1 :]
+        keys = arguments[words.index("STREAMS", 3 if command == "XREADGROUP" else 0) + 1 :]
+    elif command == "XGROUP":
+        keys = arguments[1:]
     else:
         keys = arguments
     return keys[0] if keys else ""

@@ -9,13 +9,18 @@ from onceproof.harness.context.operations.sql import SqlSession
 
 _ASKS_FOR_ENCRYPTION = (80_877_103, 80_877_104)  # SSLRequest and GSSENCRequest
 _REFUSES_ENCRYPTION = b"N"
+_END_A_TURN = (b"Q", b"S", b"H")  # Query, Sync and Flush
+_READY = b"Z"
+_FAILED = b"E"
 
 
 class PostgreSqlReader:
     """A statement is an operation when it is executed, and not when it is prepared."""
 
     def __init__(self) -> None:
-        self._frames = Frames(self._size_of)
+        self._requests = Frames(lambda data: _size_of(data, has_type=self._has_started))
+        self._responses = Frames(lambda data: _size_of(data, has_type=True))
+        self._unsynced: list[str] = []
         self._session = SqlSession()
         self._has_started = False
         self._has_asked_for_encryption = False
@@ -25,17 +30,19 @@ class PostgreSqlReader:
     def read(self, direction: Direction, data: bytes) -> Iterator[Operation]:
         """Yield the operations that these bytes complete. Raises UnreadableProtocol."""
         if direction == "request":
-            for message in self._frames.add(data):
-                yield from self._session.execute(self._executed_by(message).decode(errors="replace"))
+            for message in self._requests.add(data):
+                self._unsynced.append(self._executed_by(message).decode(errors="replace"))
+                if message[:1] in _END_A_TURN:
+                    texts, self._unsynced = self._unsynced, []
+                    yield from self._session.in_postgresql(texts)
         elif self._has_asked_for_encryption:
             self._has_asked_for_encryption = False
             if data != _REFUSES_ENCRYPTION:
                 raise UnreadableProtocol("it is encrypted")
-
-    def _size_of(self, data: bytearray) -> int | None:
-        """Until the session has started, a message has no byte for its type."""
-        start = int(self._has_started)
-        return start + int.from_bytes(data[start : start + 4]) if len(data) >= start + 4 else None
+        else:
+            for message in self._responses.add(data):
+                if message.startswith(_READY):
+                    self._session.has_failed = message.endswith(_FAILED)
 
     def _executed_by(self, message: bytes) -> bytes:
         if not self._has_started:
@@ -53,3 +60,9 @@ class PostgreSqlReader:
             case b"E":  # a further one only fetches more rows
                 return self._portals.pop(texts[0], b"")
         return b""
+
+
+def _size_of(data: bytearray, *, has_type: bool) -> int | None:
+    """Until the session has started, a request has no byte for its type."""
+    start = int(has_type)
+    return start + int.from_bytes(data[start : start + 4]) if len(data) >= start + 4 else None
