@@ -32,7 +32,7 @@ def notes(operations: SampleOperations) -> Iterator[str]:
     if any(recorded.operation.is_write for recorded in every):
         yield "An operation with * can have a lasting effect."
     if operations.lacks_commits:
-        yield "It commits its offsets some seconds later, so these commits are not listed."
+        yield "It does not commit each offset at once, so these commits are not listed."
     if coarse := sorted({recorded.server for recorded in every if recorded.operation.is_coarse}):
         yield f"The labels for {words.listed(coarse)} are coarser, since its protocol is encrypted or unknown."
 

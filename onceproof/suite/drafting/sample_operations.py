@@ -26,7 +26,7 @@ _OFFSET_COMMIT = "OffsetCommit "
 class SampleOperations:
     """`of_steps` has those of the first samples, each in their order, and `idle` those that come without any input.
 
-    It `lacks_commits` if the program commits its offsets only seconds after their records.
+    It `lacks_commits` if the program commits its offsets only some time after the effects of their records.
     """
 
     of_steps: Sequence[Sequence[Recorded]] = ()
@@ -58,26 +58,32 @@ class Recording:
         number = max(copy.episode for copy in load.copies) + 1
         self._copy = Copy(episode=number, length=len(load.renaming.steps), mode="paced")
 
-    def record(self, *, commits_late: bool) -> SampleOperations:
-        """Return the operations. Raises WorkloadError and DeadlineError."""
+    def record(self, owes_commit: Callable[[], bool]) -> SampleOperations:
+        """Return the operations. Raises WorkloadError and DeadlineError.
+
+        If the program still `owes_commit` after a step, its commits may fall into any step, and are left out.
+        """
         idle = self._during(self._stay_idle)
         of_our_reads = self._during(partial(self._rig.settle, 0, at_most_s=0))
         send = self._rig.begin(self._load.renaming, [self._copy])
         deadline = time.monotonic() + _BUDGET_S
         of_steps = []
+        commits_late = False
         for sent, step in enumerate(self._load.renaming.steps, 1):
             recorded = _without(idle, self._during(partial(send, {self._copy.episode: sent})))
             reply = self._rig.last_reply
             if step.call is None or not step.call.only_reads:
-                later = self._during(partial(self._await_effects, sent, needs_commits=not commits_late))
+                later = self._during(partial(self._await_effects, sent))
                 recorded += _without([*idle, *of_our_reads], later)
             if step.call is not None and reply is not None and reply.status:
                 recorded.append(Recorded(reply.at, "", Operation(f"response {reply.status}", is_write=False)))
-            if commits_late:
-                recorded = [other for other in recorded if not other.operation.label.startswith(_OFFSET_COMMIT)]
+            commits_late |= owes_commit()
             of_steps.append(sorted(recorded, key=lambda other: other.at))
             if self._rig.failures or time.monotonic() > deadline:
                 break
+        if commits_late:
+            of_steps = list(map(_without_commits, of_steps))
+            idle = _without_commits(idle)
         return SampleOperations(of_steps=of_steps, idle=idle, lacks_commits=commits_late)
 
     def _during(self, action: Callable[[], object]) -> list[Recorded]:
@@ -93,14 +99,18 @@ class Recording:
         ends_at = time.monotonic() + idle_s
         until("a moment without inputs", lambda: time.monotonic() > ends_at, deadline_s=2 * idle_s, every_s=0.1)
 
-    def _await_effects(self, sent: int, *, needs_commits: bool) -> None:
+    def _await_effects(self, sent: int) -> None:
         def is_complete(look: Look) -> bool:
             so_far = replace(self._load, copies=[replace(self._copy, length=sent)], last=look)
             return not so_far.judge(self._promises)[1].damages
 
-        self._rig.settle(_QUIET_S, is_complete=is_complete, patience_s=self._settle_s, needs_commits=needs_commits)
+        self._rig.settle(_QUIET_S, is_complete=is_complete, patience_s=self._settle_s)
 
 
 def _without(others: Iterable[Recorded], recorded: Iterable[Recorded]) -> list[Recorded]:
     known = {(other.server, other.operation) for other in others}
     return [other for other in recorded if (other.server, other.operation) not in known]
+
+
+def _without_commits(recorded: Iterable[Recorded]) -> list[Recorded]:
+    return [other for other in recorded if not other.operation.label.startswith(_OFFSET_COMMIT)]

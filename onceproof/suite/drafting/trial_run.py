@@ -150,7 +150,9 @@ class Trial:
         self._say("sending one more copy, to record its operations")
         waivers = (*self.start.waivers, *change_events.LIKELY_POSITIONS)
         recording = Recording(rig, experiment.load, self._operations, settle_s=experiment.settle_s, waivers=waivers)
-        return recording.record(commits_late="member" in self.watch.traffic.commits and not program.pace.is_quick)
+        return recording.record(
+            owes_commit=lambda: bool(self.watch.traffic.commits - {"transaction"}) and program.is_behind()
+        )
 
     def _operations(self) -> Iterator[Recorded]:
         """Yield all operations of the programs so far."""
