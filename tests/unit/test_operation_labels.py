@@ -135,6 +135,14 @@ def test_it_does_not_matter_where_the_network_divides_a_stream(new_reader, strea
         assert marked(recorded_of(new_reader, [("request", stream[:cut]), ("request", stream[cut:])])) == labels
 
 
+def test_the_operations_of_one_chunk_keep_their_order_and_their_number_by_their_times(monkeypatch):
+    monkeypatch.setattr("time.monotonic", lambda: 7.0)
+    recorder = Recorder("db", PostgreSqlReader)
+    recorder.new_listener()("request", _STARTUP + of_postgresql(b"Q", b"DELETE FROM a; DELETE FROM a"))
+    in_time = sorted(set(recorder.recorded))
+    assert marked(recorded.operation for recorded in in_time) == ["DELETE FROM a", "DELETE FROM a", "COMMIT of a*"]
+
+
 def test_an_encrypted_connection_to_postgresql_gets_coarse_labels():
     asks_for_tls = (8).to_bytes(4) + (80_877_103).to_bytes(4)
     chunks = [("request", asks_for_tls), ("response", b"S"), ("request", bytes(20)), ("request", bytes(20))]

@@ -1,5 +1,6 @@
 """Keep the operations of all connections to one server. Nothing that a reader does can disturb a connection."""
 
+import math
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -9,11 +10,12 @@ from onceproof.harness.context.operations.operation import Operation, OperationR
 
 
 class Recorder:
-    """`recorded` has the operations in their order. `new_reader` is called for each connection."""
+    """`new_reader` is called for each connection. No two of the `recorded` operations have the same time."""
 
     def __init__(self, server: str, new_reader: Callable[[], OperationReader]) -> None:
         self._server = server
         self._new_reader = new_reader
+        self._last_at = 0.0
         self.recorded: list[Recorded] = []
 
     def new_listener(self) -> Listener:
@@ -24,13 +26,14 @@ class Recorder:
         def listen(direction: Direction, data: bytes) -> None:
             nonlocal reader
             with one_direction:
-                at = time.monotonic()
                 try:
                     operations = list(reader.read(direction, data))
                 except Exception:  # of any kind's reader, on any bytes
                     reader = _CoarseReader()
                     operations = list(reader.read(direction, data))
-                self.recorded.extend(Recorded(at, self._server, operation) for operation in operations)
+                for operation in operations:
+                    self._last_at = max(time.monotonic(), math.nextafter(self._last_at, math.inf))
+                    self.recorded.append(Recorded(self._last_at, self._server, operation))
 
         return listen
 
