@@ -93,7 +93,7 @@ class Comparison:
         self, difference: Difference, fit: amounts.Fit | None, states: amounts.States, length: int
     ) -> Difference:
         if fit:
-            difference = replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
+            difference = _with_fit(difference, fit)
         elif self._standard.known.issuperset(difference.extra):
             steps = self._standard.steps_writing(difference.missing, length)
             return replace(difference, happened="dropped", steps=steps)
@@ -103,7 +103,7 @@ class Comparison:
 
     def _changed_records(self, difference: Difference, fit: amounts.Fit, states: amounts.States) -> Difference:
         """A lost state changes only the amounts of records, and so names no steps."""
-        fitted = replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
+        fitted = _with_fit(difference, fit)
         if fit.steps and self._records_agree(fitted):
             return fitted
         of_state = replace(difference, happened=fit.happened)
@@ -173,6 +173,10 @@ class Comparison:
         *shorter, whole = (set(self._standard.stored(some)) for some in self._standard.beginnings[: length + 1])
         actual = set(self._standard.stored(effects))
         return actual != whole and actual in shorter
+
+
+def _with_fit(difference: Difference, fit: amounts.Fit) -> Difference:
+    return replace(difference, happened=fit.happened, steps=fit.steps, steps_alike=fit.steps_alike)
 
 
 def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[Effect, ...]:

@@ -147,9 +147,10 @@ class Finality:
         yield from self._unowned if lacks_records else ()  # rows of an outbox that lead to no episode
         usual = self._standard.beginnings[copy.length]
         effects = self._effects.of(copy.episode)
-        for row in self._standard.stored(set(effects).difference(usual)):
+        unusual = self._standard.stored(set(effects).difference(usual))
+        for row in (effect for effect in unusual if self._promises.waives(effect.output)):
             is_further = len(on(row.output, effects)) > len(on(row.output, usual))
-            if self._promises.waives(row.output) and (is_further or self._states.has_other_flag(row)):
+            if is_further or self._states.has_other_flag(row):
                 yield row
         for record, partition, offset in self._retries(copy.episode):
             if self._retried_until.get((record.output, partition), -1) <= offset:
@@ -176,6 +177,8 @@ class Finality:
 
     def _only_wait(self, copy: Copy, holders: Sequence[Effect], ends: Sequence[End]) -> bool:
         """Return whether the program keeps just such rows while its consumers lack records which are there."""
+        if not ends:  # speed: most damaged episodes have no such history
+            return False
         actual = comparable(self._effects.of(copy.episode))
         waiting: set[Effect] = set()
         for end in ends:

@@ -168,7 +168,7 @@ class Matcher:
         return [*left, *reports] if is_unexplained else left
 
     def _written_by(self, step: int) -> Counter[Effect]:
-        return Counter(self._standard.compared(self._standard.added_by(step), self._promises))
+        return self._standard.written_by(step, self._promises)
 
 
 def _wrong(differences: Sequence[Difference]) -> list[Difference]:

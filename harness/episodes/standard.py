@@ -129,6 +129,10 @@ class Standard:
         """Return some effects without those that are waived, and without the responses to writes."""
         return [effect for effect in effects if not (promises.waives(effect.output) or effect.output in self.responses)]
 
+    def written_by(self, step: int, promises: Promises) -> Counter[Effect]:
+        """Return what a step writes, as far as that is `compared`."""
+        return Counter(self.compared(self.added_by(step), promises))
+
     def changes_by(self, step: int, promises: Promises) -> list[Effect]:
         """Return what a step writes, replaces or deletes, as far as that is `compared`."""
         return self.compared((*self.added_by(step), *self.removed_by(step)), promises)

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
+from onceproof.harness.episodes import amounts
 from onceproof.harness.episodes.effect import OPENS, Effect, field_of, is_amount, without_ids
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
@@ -35,7 +36,7 @@ class States:
         self._tables = tables
         self._outputs = standard.outputs
         self._known_states = set(map(self._state, standard.known))
-        self._known_without_amounts = set(map(Effect.without_amounts, standard.known))
+        self._known_without_amounts = amounts.without_amounts(standard.known)
 
     def is_other(self, effect: Effect, *, is_explained: bool, is_additional: bool) -> bool:
         """Return whether an effect shows another state.

@@ -35,7 +35,7 @@ class UnseenCalls:
 
     def _refused(self, copy: Copy, effects: Sequence[Effect]) -> Iterator[Difference]:
         last = copy.length - 1
-        added = Counter(self._standard.compared(self._standard.added_by(last), self._promises))
+        added = self._standard.written_by(last, self._promises)
         undone = list(added - (Counter(effects) - Counter(self._standard.beginnings[last])))
         if HTTPStatus.BAD_REQUEST <= copy.status < HTTPStatus.INTERNAL_SERVER_ERROR and undone:
             yield Difference(output=undone[0].output, cls="lost", missing=(undone[0],)).in_doubt("retry-refused")

@@ -4,7 +4,7 @@ import pytest
 
 from tests.simulated import Service, World, per_record, redelivers
 from tests.simulated_api import Api, change_promises
-from tests.unit.test_numbers_and_endings import during, life, verdict
+from tests.unit.test_numbers_and_endings import during, killed_before_the_mark, life, verdict
 
 pytestmark = pytest.mark.usefixtures("steps_without_pauses")
 
@@ -63,10 +63,6 @@ def test_a_fixed_bonus_behind_an_inbox_is_told_from_a_code_by_a_second_sample(tm
             world.sql("INSERT INTO wallets VALUES (?, 10) ON CONFLICT DO UPDATE SET points = points + 10", event["id"])
         if not world.memory.get("killed"):
             world.sql("INSERT OR IGNORE INTO seen VALUES (?, ?)", event["id"], event["kind"])
-
-    def killed_before_the_mark(world, batch):
-        during("killed")(world, batch)
-        world.deliver(batch)
 
     schema = "CREATE TABLE wallets (id text PRIMARY KEY, points int); CREATE TABLE seen (id, kind, UNIQUE (id, kind))"
     service = Service(tmp_path, schema, per_record(handle))

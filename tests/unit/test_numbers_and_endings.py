@@ -30,6 +30,11 @@ def during(trouble, deliver=World.deliver):
     return fault
 
 
+def killed_before_the_mark(world, batch):
+    during("killed")(world, batch)
+    world.deliver(batch)
+
+
 def life(*kinds, **more):
     return {"commands": [{"key": "A-1001", "value": {"id": "A-1001", "kind": kind, **more}} for kind in kinds]}
 
@@ -331,10 +336,6 @@ def test_a_count_is_told_from_a_numeric_status_although_the_program_recognises_r
             world.sql("INSERT INTO orders VALUES (?, 1) ON CONFLICT DO UPDATE SET status = status + 1", event["id"])
         if not world.memory.get("killed"):
             world.sql("INSERT OR IGNORE INTO seen VALUES (?, ?)", event["id"], event["kind"])
-
-    def killed_before_the_mark(world, batch):
-        during("killed")(world, batch)
-        world.deliver(batch)
 
     schema = "CREATE TABLE orders (id text PRIMARY KEY, status int); CREATE TABLE seen (id, kind, UNIQUE (id, kind))"
     service = Service(tmp_path, schema, per_record(handle))

@@ -46,7 +46,7 @@ def by_output(facts: Facts) -> dict[str, EpisodeOutputs]:
     )
     inputs = {row["number"]: provenance.packed_place(row["partition"], row["offset"]) for row in ledger}
     for copy in run.copy_table:
-        own = zip(effects.of_episodes.get(copy.episode, ()), effects.places.get(copy.episode, ()), strict=True)
+        own = zip(effects.of(copy.episode), effects.places.get(copy.episode, ()), strict=True)
         places = grouped(own)
         judged = differences.get(copy.episode, ())
         missing = {effect for difference in judged for effect in difference.missing}

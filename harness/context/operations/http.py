@@ -8,10 +8,11 @@ import h11
 
 from onceproof.harness.base.forwarding import Direction
 from onceproof.harness.context.operations.operation import Operation, UnreadableProtocol
+from onceproof.harness.episodes.requests import READING_METHODS
 
 _BEGINNING = re.compile(rb"[A-Z]{3,7} (?:/|http)")
 _WORD = re.compile(r"v[0-9]{1,2}|[_.a-z-]{0,40}|[A-Za-z][a-z]*(?:[A-Z][a-z]{2,})*")
-_READS = ("GET", "HEAD", "OPTIONS")
+_READS = (*READING_METHODS, "OPTIONS")
 
 
 def of_call(method: str, target: str) -> Operation:

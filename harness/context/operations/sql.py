@@ -47,8 +47,10 @@ class SqlSession:
             if statement.kind in _OF_DATA:
                 yield self._of_data(statement)
             elif statement.kind in ("autocommit-on", "autocommit-off"):
-                was_on, self._autocommits = self._autocommits, statement.kind == "autocommit-on"
-                yield from self._end(statement) if self._autocommits and not was_on else ()
+                was_off = not self._autocommits
+                self._autocommits = statement.kind == "autocommit-on"
+                if was_off and self._autocommits:
+                    yield from self._end(statement)
             elif statement.kind != "other":
                 yield from self._end(statement)
 
@@ -61,7 +63,8 @@ class SqlSession:
     def _end(self, control: Statement) -> Iterator[Operation]:
         """End the transaction, as MySQL also does when the next one begins."""
         self._has_begun = control.kind == "begin" or control.is_chained
-        written, self._uncommitted = self._uncommitted, []
+        written = self._uncommitted
+        self._uncommitted = []
         if written:
             tables = "+".join(dict.fromkeys(table for statement in written for table in statement.tables))
             verb = "ROLLBACK" if self.has_failed else _VERBS.get(control.kind, "COMMIT")

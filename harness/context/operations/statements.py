@@ -21,7 +21,7 @@ _CONTROLS: dict[str, Control] = {  # by the words with which a statement begins;
     r"SET .*AUTOCOMMIT = '?(0|OFF|FALSE)": "autocommit-off",
     r"SET .*AUTOCOMMIT =": "autocommit-on",
 }
-_HARMLESS = re.compile(
+_HARMLESS = (
     "SET(?! STATEMENT)|SHOW|USE|RESET|DISCARD|SAVEPOINT|RELEASE|ROLLBACK|XA|PREPARE|DEALLOCATE|FETCH|MOVE|CLOSE"
     "|(UN)?LOCK|(UN)?LISTEN|EXPLAIN(?! .?ANALYZE)|DESC|DESCRIBE|IDENTIFY_SYSTEM|START_REPLICATION|TIMELINE_HISTORY"
 )
@@ -83,10 +83,10 @@ def _statement(words: Sequence[Token]) -> Statement:
     verb = keywords[0]
     beginning = " ".join(word.text.upper() for word in words[:_FIRST_WORDS])
     for pattern, control in _CONTROLS.items():
-        if re.match(rf"(?:{pattern})(?!\w)", beginning):
+        if _begins_with(pattern, beginning):
             return Statement(control, is_chained=keywords[-2:] == ["AND", "CHAIN"])
     defines = verb in _DEFINITIONS and "TEMPORARY" not in keywords[:2]
-    if re.match(rf"(?:{_HARMLESS.pattern})(?!\w)", beginning) or not (words[0].kind == "word" or verb == "("):
+    if _begins_with(_HARMLESS, beginning) or not (words[0].kind == "word" or verb == "("):
         return Statement("other", defines=defines)
     if verb == "COPY" and "STDOUT" in keywords:
         return Statement("read", f"COPY {_name(words, 1)[0] or 'a query'} TO STDOUT", _shape(words))
@@ -94,6 +94,10 @@ def _statement(words: Sequence[Token]) -> Statement:
         label = " and ".join(f"{does} {table}".strip() for does, table in writes)
         return Statement("write", label, _shape(words), tuple(table for _, table in writes if table), defines=defines)
     return _query(words) if verb in _QUERIES else Statement("write", verb, _shape(words), defines=defines)
+
+
+def _begins_with(pattern: str, text: str) -> bool:
+    return re.match(rf"(?:{pattern})(?!\w)", text) is not None
 
 
 def _query(words: Sequence[Token]) -> Statement:

@@ -8,7 +8,8 @@ from onceproof.harness.context.operations.frames import Frames
 from onceproof.harness.context.operations.operation import Operation, UnreadableProtocol
 from onceproof.stores.dependency import drivers
 
-_OP_QUERY, _OP_MSG = 2004, 2013  # drivers use the former only to say hello
+_OP_QUERY = 2004  # drivers use it only to say hello
+_OP_MSG = 2013
 _SECTIONS_START = 20
 _BODY = 0
 _WRITES = ("insert", "update", "delete", "findAndModify", "findandmodify", "bulkWrite")

@@ -10,7 +10,10 @@ from onceproof.harness.context.operations.sql import SqlSession
 
 _HEADER_BYTES = 4
 _HIDING_CAPABILITIES = 1 << 5 | 1 << 11 | 1 << 26  # zlib, TLS and zstd
-_QUERY, _PREPARE, _EXECUTE, _BULK_EXECUTE = b"\x03", b"\x16", b"\x17", b"\xfa"
+_QUERY = b"\x03"
+_PREPARE = b"\x16"
+_EXECUTE = b"\x17"
+_BULK_EXECUTE = b"\xfa"
 _NEW_SESSION = (b"\x11", b"\x1f")  # another user, and a reset of the connection
 _NO_ATTRIBUTES = b"\x00\x01"
 _LAST_PREPARED = b"\xff" * 4  # MariaDB executes a statement without waiting for its id
@@ -48,7 +51,8 @@ class MySqlReader:
                 raise UnreadableProtocol("it is encrypted or compressed")
         if packet[_HEADER_BYTES - 1]:  # only the first packet of a command has the number 0
             return b""
-        command, argument = payload[:1], payload[1:]
+        command = payload[:1]
+        argument = payload[1:]
         if command == _QUERY:
             return _without_attributes(argument)
         if command in (_EXECUTE, _BULK_EXECUTE):

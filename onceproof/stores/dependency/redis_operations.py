@@ -16,7 +16,8 @@ _WITHOUT_DATA = re.compile(
 _READS = re.compile(
     "M?GET|GETRANGE|GETBIT|BITCOUNT|STRLEN|EXISTS|TYPE|P?TTL|WATCH|HM?GET|HGETALL|HEXISTS|HKEYS|HVALS|[HLX]LEN|LRANGE"
     "|LINDEX|LPOS|SMEMBERS|SM?ISMEMBER|[SZ]CARD|ZM?SCORE|ZCOUNT|Z(REV)?RANK|[XZ](REV)?RANGE(BYSCORE|BYLEX)?|[HSZ]SCAN"
-    r"|S(INTER|UNION|DIFF)(CARD)?|\w+RAND(MEMBER|FIELD)|GEO(POS|DIST|HASH|SEARCH)|HSTRLEN|P?EXPIRETIME|PFCOUNT|XREAD|XPENDING|JSON\.M?GET|\w+_RO"
+    r"|S(INTER|UNION|DIFF)(CARD)?|\w+RAND(MEMBER|FIELD)|GEO(POS|DIST|HASH|SEARCH)|HSTRLEN|P?EXPIRETIME"
+    r"|PFCOUNT|XREAD|XPENDING|JSON\.M?GET|\w+_RO"
 )
 _SCRIPTS = ("EVAL", "FCALL")
 _ARRAY = b"*"
@@ -39,7 +40,8 @@ class RedisReader:
 
     def _of_command(self, command: str, arguments: list[str]) -> Iterator[Operation]:
         if command in ("MULTI", "EXEC", "DISCARD"):
-            written, self._queued = self._queued, [] if command == "MULTI" else None
+            written = self._queued
+            self._queued = [] if command == "MULTI" else None
             if written:
                 yield Operation(f"{command} of {'+'.join(dict.fromkeys(written))}", is_write=command == "EXEC")
         elif not _WITHOUT_DATA.fullmatch(command):
@@ -51,10 +53,10 @@ class RedisReader:
 
 
 def _first_key(command: str, arguments: list[str]) -> str:
-    words = [argument.upper() for argument in arguments]
     if command.startswith(_SCRIPTS):  # the script, the number of its keys, and those
         keys = arguments[2 : 2 + int(arguments[1])]
     elif command.startswith("XREAD"):
+        words = [argument.upper() for argument in arguments]
         keys = arguments[words.index("STREAMS", 3 if command == "XREADGROUP" else 0) + 1 :]
     elif command == "XGROUP":
         keys = arguments[1:]

@@ -33,8 +33,8 @@ class PostgreSqlReader:
             for message in self._requests.add(data):
                 self._unsynced.append(self._executed_by(message).decode(errors="replace"))
                 if message[:1] in _END_A_TURN:
-                    texts, self._unsynced = self._unsynced, []
-                    yield from self._session.in_postgresql(texts)
+                    yield from self._session.in_postgresql(self._unsynced)
+                    self._unsynced = []
         elif self._has_asked_for_encryption:
             self._has_asked_for_encryption = False
             if data != _REFUSES_ENCRYPTION:

@@ -12,6 +12,7 @@ from onceproof.harness.base import connect_calls
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
 from onceproof.harness.episodes import amounts, blind_spots, promises, words
+from onceproof.harness.episodes.effect import on
 from onceproof.harness.episodes.fields import repeats_a_key
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.model.applications.effects import EpisodesSpec
@@ -170,7 +171,7 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
         yield f"By this description, all {len(load.copies)} episodes of the trial have the expected effects."
     tables = [output.name for output in load.last if output.is_table]
     for table in sorted(standard.outputs.intersection(tables).difference(standard.reads)):
-        states = [[row for row in effects if row.output == table] for effects in standard.beginnings]
+        states = [on(table, effects) for effects in standard.beginnings]
         for column in () if promised.waives(table) else sorted(_counts_of_writes(states)):
             yield (
                 f"{table}.{column} rises by 1 with each write, so a repeated input is a finding there. If it is only a "

@@ -8,7 +8,7 @@ from itertools import combinations
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import words
 from onceproof.harness.episodes.differences import Difference
-from onceproof.harness.episodes.effect import LINKS, Effect, differing_fields, field_of
+from onceproof.harness.episodes.effect import Effect, differing_fields, field_of
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.suite.drafting import learned
@@ -39,7 +39,7 @@ def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Questi
         question, lenient = _of_difference(experiment.load, found, lenient)
         yield question
         standard, found = experiment.load.judge(lenient)
-    of_copies = {without_marks(effect) for effect in standard.known if effect.output != LINKS}
+    of_copies = {without_marks(effect) for effect in standard.known}
     wrong = (
         total
         for total in sorted(experiment.fit.wrong)

@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.operations.operation import Operation, Recorded
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.promises import Promises
@@ -63,7 +62,8 @@ class Recording:
 
         If the program still `owes_commit` after a step, its commits may fall into any step, and are left out.
         """
-        idle = self._during(self._stay_idle)
+        idle_s = min(max(self._settle_s, _IDLE_MIN_S), _IDLE_MAX_S)
+        idle = self._during(partial(time.sleep, idle_s))
         of_our_reads = self._during(partial(self._rig.settle, 0, at_most_s=0))
         send = self._rig.begin(self._load.renaming, [self._copy])
         deadline = time.monotonic() + _BUDGET_S
@@ -93,11 +93,6 @@ class Recording:
         new = reported - self._seen
         self._seen = reported
         return sorted(new)
-
-    def _stay_idle(self) -> None:
-        idle_s = min(max(self._settle_s, _IDLE_MIN_S), _IDLE_MAX_S)
-        ends_at = time.monotonic() + idle_s
-        until("a moment without inputs", lambda: time.monotonic() > ends_at, deadline_s=2 * idle_s, every_s=0.1)
 
     def _await_effects(self, sent: int) -> None:
         def is_complete(look: Look) -> bool:

@@ -121,7 +121,7 @@ class Trial:
             search,
             settle_s=settle_s,
             may_wait_longer=settle_s < (PATIENT_S if topics else TIMER_S),
-            waivers=(*self.start.waivers, *change_events.LIKELY_POSITIONS),
+            waivers=self._waivers,
             preloaded=feeding.steps(preloaded),
             say=self._say,
         )
@@ -144,12 +144,17 @@ class Trial:
             inputs=inputs, preloaded=preloaded.keys(), experiment=experiment, program=program, operations=operations
         )
 
+    @property
+    def _waivers(self) -> tuple[str, ...]:
+        return (*self.start.waivers, *change_events.LIKELY_POSITIONS)
+
     def _record_operations(self, rig: Rig, experiment: Experiment, program: TrialProgram) -> SampleOperations:
         if experiment.load is None:
             return NONE_RECORDED
         self._say("sending one more copy, to record its operations")
-        waivers = (*self.start.waivers, *change_events.LIKELY_POSITIONS)
-        recording = Recording(rig, experiment.load, self._operations, settle_s=experiment.settle_s, waivers=waivers)
+        recording = Recording(
+            rig, experiment.load, self._operations, settle_s=experiment.settle_s, waivers=self._waivers
+        )
         return recording.record(
             owes_commit=lambda: bool(self.watch.traffic.commits - {"transaction"}) and program.is_behind()
         )

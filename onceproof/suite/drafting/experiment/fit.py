@@ -95,7 +95,7 @@ def _measure(original: Original, renaming: Renaming, before: Look, after: Look, 
         return shared.totals(effects, promises, last.tables)
 
     def own_effects(episode: int) -> list[Effect]:
-        effects = last.of_episodes.get(episode, ())
+        effects = last.of(episode)
         return [effect for effect in effects if effect.output != LINKS and not promises.waives(effect.output)]
 
     outputs = [output.name for output in after]  # the order of records says nothing about a renaming
