@@ -75,12 +75,14 @@ class Wire:
         delay_ms: int = 0,
         answer: Mapping[str, object] | None = None,
         topics: Iterable[str] = (),
+        skip: int = 0,
     ) -> None:
         """Apply an action to the next requests of an API on these links.
 
         The rule matches requests whose client id begins with `client`. `requests` is the number of requests it applies
         to, or 0 for all until `release`. `delay_ms` is the delay of the action `delay`, and `answer` has the keys of
         the action `answer` (Rule.java). With `topics`, names and ids, it matches only a Produce to one of them.
+        It lets `skip` matching requests pass first.
         """
         self._do(
             do="rule",
@@ -92,6 +94,7 @@ class Wire:
             requests=requests,
             delay_ms=delay_ms,
             topics=sorted(topics),
+            skip=skip,
             **(answer or {}),
         )
 
