@@ -18,28 +18,26 @@
 The last two need a server that the run has started. Each failure begins at a request or a response of an instance, and
 does not count without one. It ends sooner than `lasts_s` if the application has given up, as with `fail-output`.
 
-onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses up to two
-series of `times` responses, with a commit after each loss. The first series goes one response further in a connection
-each time. If the application repeats up to six requests on a connection, such as a ping, an update and a commit, each
-of them loses a response. That series may be left out where no connection carries 60 responses in two seconds. The
-second series counts over all connections, so it reaches short ones too: it loses the next response, then the second
-one, and so on. Which requests it hits depends on timing.
+`answer-lost` loses the response to one write after the other, with a commit after each loss. It prefers writes that it
+has not hit yet, whichever connection they come on. It ends when `times` responses are lost and no further kind of
+write comes, or after twice as many. Of a server that gets no writes, it loses the responses to reads.
 """
 
-import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
+from operator import attrgetter
 from typing import Annotated, ClassVar, Literal
 
 from onceproof.faults import _shutdown
 from onceproof.faults._cases import plan
 from onceproof.faults._recovery import OfAllInstances, Recovery, not_fired, then_recovers
-from onceproof.harness.base.forwarding import Direction
 from onceproof.harness.context.dependencies.protocols import Owned
-from onceproof.harness.context.dependencies.tap import Tap
 from onceproof.harness.context.fault import Case, FaultContext, FaultTraits, Key, Observed, PlannedFault, Scenario
 from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.operations.operation import Operation
+from onceproof.harness.context.operations.trap import Trap
 from onceproof.harness.record.events import Outcome, OutputsDisturbed
 
 # An outage is longer than ten retries of three seconds, and a delay longer than a time-out of ten.
@@ -47,8 +45,7 @@ _LASTS_S = {"answer-lost": 1, "outage": 35, "slow": 12, "killed": 3, "paused": 1
 _OF_OUR_SERVERS = ("killed", "paused")
 _QUICK = ("answer-lost", "outage")
 _ORDER = 232
-_STEP_WITHIN_S = 2.0
-_Arm = Callable[[Callable[[], None]], Callable[[], None]]
+_NEW_WRITE_WITHIN_S = 2.0
 
 
 class FailDependencySpec(OfAllInstances):
@@ -56,7 +53,7 @@ class FailDependencySpec(OfAllInstances):
 
     - `dependency`: the name of the dependency.
     - `mode`: `outage`, `answer-lost`, `slow`, `killed` or `paused`, as described above.
-    - `times`: how many responses `answer-lost` loses in each series.
+    - `times`: how many responses `answer-lost` loses at least.
     - `terminate`: whether all instances get SIGTERM after `lasts_s`, while the failure goes on.
     """
 
@@ -107,7 +104,8 @@ class FailDependency:
                     keys = {"dependency": name, "mode": mode, "at_s": 3, "lasts_s": lasts_s}
                     is_quick = is_declared and mode in _QUICK
                     does = f"The dependency {name} was made to fail for a while ({mode})."
-                    yield of_server(f"dependency-{mode}", _ORDER, keys, quick={} if is_quick else None, does=does)
+                    case = of_server(f"dependency-{mode}", _ORDER, keys, quick={} if is_quick else None, does=does)
+                    yield replace(case, beside_sweep="none" if mode == "answer-lost" else "each")
             if "outage" not in covered and observed.pipeline.guarantee != "at-most-once":
                 keys = {"dependency": name, "mode": "outage", **_shutdown.KEYS}
                 does = f"The instances got SIGTERM while {name} could not be reached."
@@ -138,25 +136,33 @@ class FailDependency:
         return None
 
 
-def lose_in_series(
-    tap: Tap, times: int, patience_s: float, *, lose: Callable[[_Arm, float], bool], goes_on: Callable[[], bool]
+def lose_each_write(
+    times: int, patience_s: float, *, lose: Callable[[Trap, float], bool], goes_on: Callable[[], bool]
 ) -> bool:
-    """Lose responses by their step on a busy connection, then by a count over all. Return whether any was lost."""
-    has_lost = False
-    for step in range(1, times + 1):
-        if lose(partial(tap.before_step, step), _STEP_WITHIN_S):
-            has_lost = True
-            if not goes_on():
-                return True
-        elif not has_lost:  # no connection is busy
+    """Lose responses as the text above says, and return whether any was lost. `lose` waits so long for a trap's hit."""
+    taken: list[Operation] = []
+
+    def lose_one(wanted: Callable[[Operation], bool], within_s: float) -> bool:
+        def aims_at(operation: Operation) -> bool:
+            if is_wanted := wanted(operation):
+                taken.append(operation)
+            return is_wanted
+
+        return lose(Trap(action="drop-response", aims_at=aims_at), within_s)
+
+    def is_new_write(operation: Operation) -> bool:
+        return operation.is_write and operation not in taken
+
+    lost = 0
+    while lost < 2 * times:
+        is_lost = lose_one(is_new_write, _NEW_WRITE_WITHIN_S)
+        if not is_lost and lost < times:
+            has_writes = any(operation.is_write for operation in taken)
+            is_lost = lose_one(attrgetter("is_write") if has_writes else lambda _: True, patience_s)
+        lost += is_lost
+        if not (is_lost and goes_on()):
             break
-    for nth in range(1, times + 1):
-        if not lose(partial(tap.before, "response", nth), patience_s):
-            break
-        has_lost = True
-        if nth < times and not goes_on():
-            break
-    return has_lost
+    return lost > 0
 
 
 class _Failure:
@@ -175,13 +181,13 @@ class _Failure:
     def cut(self) -> bool:
         self._restore_later(close=True)
         cut = partial(self._proxies.break_links, self._links, "cut", fault=self._recovery.id)
-        return self._strike_at("request", cut, drops=True)
+        return self._strike(Trap(action="close", on_hit=cut), self._recovery.patience_s)
 
     def delay(self) -> bool:
         self._restore_later(close=False)
         most_ms = round(1000 * (self._recovery.patience_s + self._spec.lasts_s))
         delay = partial(self._proxies.delay_responses, self._links, most_ms, fault=self._recovery.id)
-        return self._strike_at("response", delay)
+        return self._strike(Trap(action="watch", on_hit=delay), self._recovery.patience_s)
 
     def kill(self) -> bool:
         assert isinstance(self._server, Owned)  # `wrong_dependency`
@@ -194,20 +200,14 @@ class _Failure:
     def pause(self) -> bool:
         assert isinstance(self._server, Owned)
         self._recovery.undos.append(self._server.resume)
-        return self._strike_at("request", self._server.pause)
+        return self._strike(Trap(action="watch", on_hit=self._server.pause), self._recovery.patience_s)
 
     def lose_responses(self) -> bool:
         patience_s = self._recovery.patience_s
-        return lose_in_series(self._tap, self._spec.times, patience_s, lose=self._lose, goes_on=self._goes_on)
+        return lose_each_write(self._spec.times, patience_s, lose=self._lose, goes_on=self._goes_on)
 
-    def _lose(self, arm: _Arm, within_s: float) -> bool:
-        """Close the connections in place of the response that `arm` chooses, and return whether that has come."""
-
-        def drop() -> None:
-            self._restore_later(close=True)
-            self._proxies.break_links(self._links, "responses-lost", fault=self._recovery.id)
-
-        is_lost = self._strike(arm, drop, within_s)
+    def _lose(self, trap: Trap, within_s: float) -> bool:
+        is_lost = self._strike(trap, within_s)
         self._recovery()
         return is_lost
 
@@ -215,34 +215,18 @@ class _Failure:
         """Wait for the next commit, and return whether it has come."""
         return self._recovery.until(partial(self._has_committed, time.monotonic()), self._recovery.patience_s)
 
-    def _strike_at(self, direction: Direction, action: Callable[[], None], *, drops: bool = False) -> bool:
-        """Act before the next request or response, and return whether that has come."""
-        return self._strike(partial(self._tap.before, direction, 1), action, self._recovery.patience_s, drops=drops)
-
-    def _strike(self, arm: _Arm, action: Callable[[], None], within_s: float, *, drops: bool = False) -> bool:
-        """Give an action to the tap through `arm`, and return whether it was done in time."""
+    def _strike(self, trap: Trap, within_s: float) -> bool:
+        """Set a trap, and return whether it has acted in time."""
         recovery = self._recovery
-        done = threading.Event()
-        began = 0.0
-
-        def act() -> None:
-            nonlocal began
-            began = time.monotonic()
-            action()
-            done.set()
-            if drops:
-                raise ConnectionAbortedError
-
-        cancel = arm(act)
+        self._tap.set(trap)
         try:
-            recovery.until(done.is_set, within_s)
+            recovery.until(lambda: trap.hits, within_s)
         finally:
-            cancel()  # it waits for an action that has begun
-        if not done.is_set():
-            return False
-        recovery.fired()
-        recovery.undos.insert(0, partial(self._record, began))
-        return True
+            trap.end()
+        if trap.hits:
+            recovery.fired()
+            recovery.undos.insert(0, partial(self._record, trap.hits[0].at))
+        return bool(trap.hits)
 
     def _record(self, began: float) -> None:
         context = self._recovery.context

@@ -4,6 +4,7 @@ import itertools
 import socket
 import socketserver
 import threading
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -14,9 +15,18 @@ from onceproof.harness.base import listening
 
 _CONNECT_S = 2.0
 _POLL_S = 0.05
+_DRAIN_S = 0.2
 Targets = str | Path | Callable[[int], str]
 Direction = Literal["request", "response"]
 Listener = Callable[[Direction, bytes], None]
+
+
+class Refused(ConnectionAbortedError):
+    """A listener raises it to give the client a `response` in place of the target's, and to close the connection."""
+
+    def __init__(self, response: bytes) -> None:
+        super().__init__()
+        self.response = response
 
 
 def ignore(_direction: Direction, _data: bytes) -> None:
@@ -27,9 +37,8 @@ class Forwarder(socketserver.ThreadingTCPServer):
     """Listens at a TCP address or a Unix socket until it is closed. Raises OSError when it cannot listen there.
 
     `targets` is `HOST:PORT,HOST:PORT`, or a function that returns these for the port of a client; none refuses it.
-    It may also be the path of a Unix socket. `on_chunk` is called before some bytes are passed on, with their direction
-    and their number among the chunks of that direction on their connection, from 1. `new_listener` returns, for each
-    connection, what gets those bytes first.
+    It may also be the path of a Unix socket. `new_listener` returns, for each connection, what gets its bytes before
+    they are passed on. If that raises OSError, they are dropped and the connection is closed.
     """
 
     allow_reuse_address = daemon_threads = True
@@ -39,11 +48,9 @@ class Forwarder(socketserver.ThreadingTCPServer):
         self,
         at: tuple[str, int] | Path,
         targets: Targets,
-        on_chunk: Callable[[Direction, int], None] = lambda *_: None,
         new_listener: Callable[[], Listener] = lambda: ignore,
     ) -> None:
         self._new_listener = new_listener
-        self._on_chunk = on_chunk
         self._targets, self._turns = targets, defaultdict[str, Iterator[int]](itertools.count)
         if isinstance(at, Path):
             self.address_family = socket.AF_UNIX
@@ -80,11 +87,22 @@ class Forwarder(socketserver.ThreadingTCPServer):
             return target.dup()
 
     def _copy(self, source: socket.socket, target: socket.socket, direction: Direction, listen: Listener) -> None:
-        numbers = itertools.count(1)
         with suppress(OSError):
-            while data := source.recv(1 << 16):
-                listen(direction, data)
-                self._on_chunk(direction, next(numbers))
-                target.sendall(data)
+            try:
+                while data := source.recv(1 << 16):
+                    listen(direction, data)
+                    target.sendall(data)
+            except Refused as refused:
+                _respond_and_drain(source, refused.response)
         with suppress(OSError):
             target.shutdown(socket.SHUT_WR)
+
+
+def _respond_and_drain(client: socket.socket, response: bytes) -> None:
+    """To close a connection with unread bytes would reset it, and the client might never see the response."""
+    client.sendall(response)
+    client.shutdown(socket.SHUT_WR)
+    deadline = time.monotonic() + _DRAIN_S
+    client.settimeout(_DRAIN_S)
+    while client.recv(1 << 16) and time.monotonic() < deadline:
+        pass

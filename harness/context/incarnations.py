@@ -9,6 +9,7 @@ call, the group keeps it until its session expires.
 
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
@@ -46,6 +47,7 @@ class Incarnations:
         self._lock = threading.Lock()
         self._numbers: dict[int, int] = {}
         self._kept_down: set[int] = set()
+        self._released = Counter[int]()  # the starts that faults have asked for
         self._once: set[int] = set()
         self._replaced: list[Child] = []
         self._taken_over: dict[int, set[int]] = {}
@@ -93,6 +95,7 @@ class Incarnations:
                 return
             self._kept_down.discard(worker)
         if not self.process(worker).running and not self._stopping:
+            self._released[worker] += 1
             self._processes.starter.submit(self._start, worker).result()
 
     def leave(self, worker: int) -> None:
@@ -162,7 +165,7 @@ class Incarnations:
     def _start(self, worker: int) -> None:
         self._numbers[worker] = number = self._numbers.get(worker, 0) + 1  # only the starter's thread writes it
         most = _RESTARTS_MAX + 2 * max(0, len(self._processes.plan.faults) - _RESTARTS_MAX // 2)
-        if number <= most:
+        if number <= most + self._released[worker]:
             self._launch(worker, number)
         else:
             self._on_last_restart(worker, f"worker-{worker} was started {most} times and exited each time")

@@ -46,6 +46,7 @@ from onceproof.harness.context.tracker_thread import TrackerThread
 from onceproof.harness.context.web_addresses import WebAddresses
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.applications.app import AppSpec, files_of, inputs_in, outputs_in
+from onceproof.harness.model.applications.dependencies import DATABASE
 from onceproof.harness.model.pipelines.names import Names
 from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.model.plans.plan import Plan
@@ -245,10 +246,13 @@ class Instances(WorkerSet):
     def prepare(self) -> None:
         """Do what `start` does before it starts the processes."""
         failing = {fault.traits.dependency for fault in self._plan.faults}
-        for name in failing.intersection(self._plan.scenario.http_outputs):
+        apis = set(self._plan.scenario.http_outputs)
+        tapped = {DATABASE} if self.dependencies.on_operation else set()
+        tapped |= apis if self._plan.sweeps else set()
+        for name in apis & (failing | tapped):
             endpoint = Endpoint(self._provided[name].address, len(self.incarnations.workers))
             self.dependencies.servers.setdefault(name, endpoint)
-        self.dependencies.connect(failing)
+        self.dependencies.connect(failing, tapped)
         targets = (load.dependency for load in self._plan.scenario.loads.values() if load.dependency)
         self.processes.dependency_urls = {name: self.dependencies.login_url(name) for name in targets}
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):
@@ -414,7 +418,7 @@ class Instances(WorkerSet):
         for name, built_in in self._plan.scenario.service_addresses.items():
             url = self.dependencies.links.route(self._provided[name].address(worker))
             routes.append((*listening.split(built_in), urlsplit(url).port or 0))
-        return routes + self.dependencies.routes()
+        return routes + self.dependencies.routes(worker)
 
     def placeholders(self, worker: int, names: Sequence[str]) -> dict[str, str]:
         """Return the values of placeholders for a program that looks at what a worker has written, past all faults."""

@@ -3,20 +3,20 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from onceproof.harness.context.operations.recorder import Recorder
 
 from onceproof.harness.context.dependencies import key_families
 from onceproof.harness.context.operations import http, kafka
 from onceproof.harness.context.operations.http import HttpReader
 from onceproof.harness.context.operations.operation import Operation, Recorded
-from onceproof.harness.context.operations.recorder import Recorder
 from onceproof.harness.context.operations.sql import SqlSession
 from onceproof.harness.record import apis
+from onceproof.run.episodes.recording import SampleOperations
 from onceproof.stores.dependency.mongodb_operations import MongoDbReader
 from onceproof.stores.dependency.mysql_operations import MySqlReader
 from onceproof.stores.dependency.redis_operations import RedisReader
 from onceproof.stores.table.postgresql_operations import PostgreSqlReader
 from onceproof.suite.drafting import operation_lines
-from onceproof.suite.drafting.sample_operations import SampleOperations
 
 
 def marked(operations):

@@ -10,42 +10,48 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from onceproof.harness.artifacts import toxiproxy
-from onceproof.harness.base import forwarding, listening
+from onceproof.harness.base import listening
 from onceproof.harness.base.forwarding import Forwarder
 from onceproof.harness.cluster.network.links import Proxies
 from onceproof.harness.cluster.network.topology import Link
 from onceproof.harness.context.dependencies.server import Server
 from onceproof.harness.context.dependencies.tap import Tap
-from onceproof.harness.context.operations.recorder import Recorder
 
 _OF_THE_RUN = re.compile(r"127\.0\.0\.1:\d+")
+
+
+class Way(NamedTuple):
+    """An address of a server, and the one worker that is led to it; None if several may be."""
+
+    address: str
+    worker: int | None = None
 
 
 class Links:
     """Each dependency has one of the `taps`, and the `names` of its links in `proxies`.
 
-    `entrances` has the address that leads through Toxiproxy to each address of a server. The operations of a
-    dependency are recorded if it has one of the `recorders` when its links are made.
+    `entrances` has the address that leads to each address of a server.
     """
 
     proxies: Proxies
 
     def __init__(self) -> None:
         self._ends = ExitStack()
+        self._of_ways: dict[Way, str] = {}
         self.taps: dict[str, Tap] = {}
         self.names: dict[str, list[str]] = {}
         self.entrances: dict[str, str] = {}
-        self.recorders: dict[str, Recorder] = {}
 
-    def open(self, addresses: Mapping[str, Sequence[str]], config: Path, new_server: Callable[..., Server]) -> None:
-        """Make a link to each address of some dependencies. `config` is the file for Toxiproxy."""
+    def open(self, ways: Mapping[str, Sequence[Way]], config: Path, new_server: Callable[..., Server]) -> None:
+        """Make a link for each way to some dependencies that have taps. `config` is the file for Toxiproxy."""
         links = []
-        for name, of_server in addresses.items():
-            self.taps[name] = Tap()
-            of_name = [self._link(name, nth, address) for nth, address in enumerate(of_server)]
+        for name, of_server in ways.items():
+            of_name = [self._link(name, nth, way) for nth, way in enumerate(of_server)]
             self.names[name] = [link.name for link in of_name]
             links += of_name
         if not links:
@@ -59,11 +65,15 @@ class Links:
         server.start()
         self.proxies = Proxies(port, links, server.restart)
 
-    def tap_only(self, name: str, addresses: Sequence[str]) -> None:
-        """Lead some addresses of a server that no fault will fail through a tap, unless they have an entrance."""
-        self.taps.setdefault(name, Tap())
-        for address in set(addresses).difference(self.entrances):
-            self.entrances[address] = self._tapped(name, address)
+    def tap_only(self, name: str, ways: Sequence[Way]) -> None:
+        """Lead some ways to a server through its tap, without Toxiproxy, unless their addresses have an entrance."""
+        for way in ways:
+            if way.address not in self.entrances:
+                self.entrances[way.address] = self._tapped(name, way)
+
+    def entrance(self, address: str, worker: int) -> str:
+        """Return the address that leads a worker to an address of a server."""
+        return self._of_ways.get(Way(address, worker)) or self.entrances[address]
 
     def route(self, text: str) -> str:
         """Return a text that is handed to an instance, with the entrance in place of each linked address."""
@@ -73,14 +83,14 @@ class Links:
         """End Toxiproxy and the taps. This call is idempotent."""
         self._ends.close()
 
-    def _link(self, name: str, nth: int, address: str) -> Link:
-        self.entrances[address] = f"127.0.0.1:{listening.reserve_port(self._ends)}"
-        return Link(name=f"{name}-{nth}", listen=self.entrances[address], upstream=self._tapped(name, address))
+    def _link(self, name: str, nth: int, way: Way) -> Link:
+        entrance = f"127.0.0.1:{listening.reserve_port(self._ends)}"
+        self._of_ways[way] = entrance
+        self.entrances.setdefault(way.address, entrance)
+        return Link(name=f"{name}-{nth}", listen=entrance, upstream=self._tapped(name, way))
 
-    def _tapped(self, name: str, address: str) -> str:
+    def _tapped(self, name: str, way: Way) -> str:
         """Return a new address that leads through the tap of a dependency."""
-        recorder = self.recorders.get(name)
-        new_listener = recorder.new_listener if recorder else lambda: forwarding.ignore
-        forwarder = Forwarder(("127.0.0.1", 0), address, self.taps[name].on_chunk, new_listener)
+        forwarder = Forwarder(("127.0.0.1", 0), way.address, partial(self.taps[name].new_listener, way.worker))
         self._ends.callback(forwarder.close)
         return f"127.0.0.1:{forwarder.server_address[1]}"

@@ -1,6 +1,6 @@
 """All servers of one run beside Kafka, by name: one lifecycle, one way to fail, and one way to be read."""
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
@@ -13,7 +13,7 @@ from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError, DependencyError, UnreadableStore, in_a_line
 from onceproof.harness.base.redaction import without_passwords
 from onceproof.harness.context.dependencies import key_families
-from onceproof.harness.context.dependencies.links import Links
+from onceproof.harness.context.dependencies.links import Links, Way
 from onceproof.harness.context.dependencies.protocols import (
     Dependency,
     DependencyKind,
@@ -24,9 +24,10 @@ from onceproof.harness.context.dependencies.protocols import (
     Replicating,
 )
 from onceproof.harness.context.dependencies.server import Server, UsersServer
+from onceproof.harness.context.dependencies.tap import Tap
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.operations.http import HttpReader
-from onceproof.harness.context.operations.recorder import Recorder
+from onceproof.harness.context.operations.operation import OperationReader, Recorded
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import server_address, templates
@@ -60,6 +61,7 @@ class Dependencies:
         self._requests: list[dict[str, int]] = []
         self.servers: dict[str, Dependency] = {}
         self.links = Links()
+        self.on_operation: Callable[[Recorded], None] | None = None  # set before `connect`, to get those of all taps
 
     def start(self) -> None:
         """Start the servers in their order. Raises HarnessError if one is not there."""
@@ -69,29 +71,49 @@ class Dependencies:
         for server in self.servers.values():
             server.start()
 
-    def record_operations(self) -> None:
-        """Record those of the declared ones and of the run's own database. Call it before `connect`."""
-        kinds = {name: self.kind(name) for name in self._scenario.readable_dependencies}
-        kinds[DATABASE] = kinds.get(DATABASE) or registry.dependency(POSTGRESQL)
-        for name in {*self._scenario.dependencies, DATABASE}:
-            kind = kinds.get(name)
-            self.links.recorders[name] = Recorder(name, kind.new_reader if isinstance(kind, Labelling) else HttpReader)
+    def connect(self, failing: Collection[str] = (), tapped: Collection[str] = ()) -> None:
+        """Wait for the servers, and make the links to the declared ones and to those that are `failing` in this run.
 
-    def connect(self, failing: Collection[str] = ()) -> None:
-        """Wait for the servers, and make the links to the declared ones and to those that are `failing` in this run."""
-        addresses = {name: server.addresses() for name, server in self.servers.items()}
-        linked = {name: found for name, found in addresses.items() if name in (*self._scenario.dependencies, *failing)}
+        Those that are `tapped` get only a tap. Operations are read if a fault may aim at them, or they are asked for.
+        """
+        ways = {name: self._ways(name, server.addresses()) for name, server in self.servers.items()}
+        linked = {name: found for name, found in ways.items() if name in (*self._scenario.dependencies, *failing)}
+        for name in linked:
+            self._add_tap(name, reads=bool(failing or self.on_operation))
         self.links.open(linked, self._states.with_name("dependency-links.json"), self._new_server)
-        for name in addresses.keys() & self.links.recorders.keys():
-            self.links.tap_only(name, addresses[name])
+        for name in ways.keys() & set(tapped) - linked.keys():
+            self.tap_only(name, ways[name])
         for name in self._scenario.readable_dependencies:
             self._await_login(name)
 
-    def routes(self) -> list[tuple[str, int, int]]:
-        """Return the host and the port that the application has for each declared one, and the port of its link."""
+    def tap_only(self, name: str, ways: Sequence[Way]) -> None:
+        """Read the operations on some ways to a server that no link must fail."""
+        if name not in self.links.taps:
+            self._add_tap(name, reads=True)
+        self.links.tap_only(name, ways)
+
+    def _add_tap(self, name: str, *, reads: bool) -> None:
+        self.links.taps[name] = Tap(name, self._new_reader(name) if reads else None, self.on_operation or _ignore)
+
+    def _ways(self, name: str, addresses: Sequence[str]) -> list[Way]:
+        """The run's own servers have an address for each worker. A Compose project leads all of them one way."""
+        if name not in self._scenario.dependencies:
+            return [Way(address, worker) for worker, address in enumerate(addresses)]
+        if self.on_operation is None or (self._scenario.app and self._scenario.app.compose):
+            return [Way(address) for address in addresses]
+        return [Way(address, worker) for address in addresses for worker in range(self._scenario.workload.workers)]
+
+    def _new_reader(self, name: str) -> Callable[[], OperationReader]:
+        kind: object = registry.dependency(POSTGRESQL) if name == DATABASE else None
+        if name in self._scenario.readable_dependencies:
+            kind = self.kind(name)
+        return kind.new_reader if isinstance(kind, Labelling) else HttpReader
+
+    def routes(self, worker: int = 0) -> list[tuple[str, int, int]]:
+        """Return the host and the port that a worker has for each declared one, and the port of its link."""
         routes = []
         for name, spec in self._scenario.dependencies.items():
-            entrance = self.links.entrances[self.servers[name].addresses()[0]]
+            entrance = self.links.entrance(self.servers[name].addresses()[0], worker)
             routes.append((spec.server.host, spec.server.port, listening.split(entrance)[1]))
         return routes
 
@@ -229,6 +251,10 @@ class Dependencies:
             env={variable: templates.fill(text, values) for variable, text in spec.env.items()},
             secrets=[*self._scenario.secrets, *of_shell.values()],
         )
+
+
+def _ignore(_recorded: Recorded) -> None:
+    pass
 
 
 def _with_key_checked(table: Written) -> Written:

@@ -1,90 +1,118 @@
-"""The last hop to a dependency, behind Toxiproxy. It shows when bytes pass, which Toxiproxy does not tell."""
+"""The last hop to a server, behind Toxiproxy. It reads the operations that pass, and lets traps act on them.
+
+Bytes are held or dropped as they were read. So operations that a client sends together share the fate of any of them.
+"""
 
 import threading
-from collections import Counter
+import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
 
-from onceproof.harness.base.forwarding import Direction
+from onceproof.harness.base.forwarding import Direction, Listener, Refused
+from onceproof.harness.context.operations.coarse import CoarseReader
+from onceproof.harness.context.operations.operation import Operation, OperationReader, Recorded, Refusing
+from onceproof.harness.context.operations.trap import AT_RESPONSE, Trap
 
-# A program repeats a cycle of requests on a connection, such as a ping, an update and a commit. This number is a
-# multiple of each length from one to six, so responses that are so far apart belong to the same step of such a cycle.
-_ROUND = 60
-_OPENING = 30  # more responses than a client needs to open a session
-
-
-@dataclass
-class Hold:
-    """It holds one request, which it delivers at its end. After `widen` it holds all, and delivers none."""
-
-    is_reached: bool = False
-    is_wide: bool = False
-    ended: threading.Event = field(default_factory=threading.Event)
-
-    def widen(self) -> None:
-        """Hold every request from now on."""
-        self.is_wide = True
+_IN_FLIGHT_S = 0.05  # for the responses to earlier requests of a connection
 
 
 class Tap:
-    """It knows no protocol, so it takes each chunk of bytes for a request or a response."""
+    """That of all connections to a `server`. Without `new_reader`, it only counts the `requests`.
 
-    def __init__(self) -> None:
+    `on_operation` gets each operation before it is delivered.
+    """
+
+    def __init__(
+        self,
+        server: str,
+        new_reader: Callable[[], OperationReader] | None = None,
+        on_operation: Callable[[Recorded], None] = lambda _: None,
+    ) -> None:
+        self._server = server
+        self._new_reader = new_reader
+        self._on_operation = on_operation
         self._lock = threading.Lock()
-        self._passed: Counter[Direction] = Counter()
-        self._due: dict[Callable[[], None], Callable[[Direction, int], bool]] = {}
-        self._hold: Hold | None = None
+        self._traps: list[Trap] = []
+        self.requests = 0
 
-    @property
-    def requests(self) -> int:
-        """How many the instances have sent."""
-        return self._passed["request"]
-
-    def before(self, direction: Direction, nth: int, action: Callable[[], None]) -> Callable[[], None]:
-        """Call `action` before the nth chunk from now on is passed on, and return what cancels that.
-
-        If the action raises OSError, the chunk is dropped and its connection is closed.
-        """
-        due = self._passed[direction] + nth
-        return self._once(action, lambda passing, _number: passing == direction and self._passed[direction] >= due)
-
-    def before_step(self, step: int, action: Callable[[], None]) -> Callable[[], None]:
-        """Do as `before` does, for a response that is chosen by its number on its own connection.
-
-        Successive values of `step` choose successive steps of the cycle that the connections repeat, however many
-        there are and whenever this is called. A connection that is short or quiet does not reach such a number.
-        """
-        return self._once(action, lambda passing, number: passing == "response" and number % _ROUND == _OPENING + step)
-
-    def hold(self) -> Hold:
-        """Begin to hold requests. The tables of one server share one hold."""
+    def set(self, trap: Trap) -> Trap:
+        """Set a trap and return it. Of several that take an operation, the oldest acts."""
         with self._lock:
-            if self._hold is None or self._hold.ended.is_set():
-                self._hold = Hold()
-            return self._hold
+            self._traps = [*(other for other in self._traps if not other.ended.is_set()), trap]
+        return trap
 
-    def on_chunk(self, direction: Direction, number: int) -> None:
-        """Do what is due before the chunk with this number on its connection."""
+    def new_listener(self, worker: int | None = None) -> Listener:
+        """Return what takes the bytes of a new connection, which is that of a `worker` if that is known."""
+        if self._new_reader is None:
+            return self._count
+        connection = _Connection(self._new_reader(), worker, self._take)
+
+        def listen(direction: Direction, data: bytes) -> None:
+            self._count(direction, data)
+            connection.listen(direction, data)
+
+        return listen
+
+    def _count(self, direction: Direction, _data: bytes) -> None:
+        self.requests += direction == "request"
+
+    def _take(self, operations: list[Operation], worker: int | None) -> Trap | None:
+        """Record operations that were sent together, and return the trap that takes one of them."""
         with self._lock:
-            self._passed[direction] += 1
-            for action, is_due in list(self._due.items()):
-                if is_due(direction, number):
-                    del self._due[action]
-                    action()
-            hold = self._hold
-            if hold is None or hold.ended.is_set() or direction != "request" or (hold.is_reached and not hold.is_wide):
-                return
-            hold.is_reached = True
-        hold.ended.wait()  # until its fault is undone
-        if hold.is_wide:
+            taking = (trap for operation in operations for trap in self._traps if trap.takes(operation))
+            trap = next(taking, None)
+            action = trap.action if trap else None
+            for operation in operations:
+                self._on_operation(Recorded(time.monotonic(), self._server, operation, worker, action))
+        return trap
+
+
+class _Connection:
+    """Nothing that its reader does can disturb it: after an error, its labels are coarse."""
+
+    def __init__(
+        self, reader: OperationReader, worker: int | None, take: Callable[[list[Operation], int | None], Trap | None]
+    ) -> None:
+        self._reader = reader
+        self._worker = worker
+        self._take = take
+        self._one_direction = threading.Lock()
+        self._awaiting_response: Trap | None = None
+
+    def listen(self, direction: Direction, data: bytes) -> None:
+        operations = self._read(direction, data)
+        if operations and (trap := self._take(operations, self._worker)):
+            self._act_on_request(trap)
+        elif direction == "response" and (trap := self._awaiting_response):
+            self._awaiting_response = None
+            self._act_on_response(trap)
+
+    def _read(self, direction: Direction, data: bytes) -> list[Operation]:
+        with self._one_direction:
+            try:
+                return list(self._reader.read(direction, data))
+            except Exception:  # of any kind's reader, on any bytes
+                self._reader = CoarseReader()
+                return list(self._reader.read(direction, data))
+
+    def _act_on_request(self, trap: Trap) -> None:
+        if trap.action in (*AT_RESPONSE, "answer"):
+            time.sleep(_IN_FLIGHT_S)
+        if trap.action in AT_RESPONSE:
+            self._awaiting_response = trap
+            return
+        if not trap.hit(self._worker):
+            return
+        if trap.action in ("hold", "withhold"):
+            trap.ended.wait()  # whoever has set it ends it
+        if trap.action == "answer" and isinstance(self._reader, Refusing):
+            raise Refused(self._reader.refusal())
+        if trap.action not in ("watch", "hold"):
             raise ConnectionAbortedError
 
-    def _once(self, action: Callable[[], None], is_due: Callable[[Direction, int], bool]) -> Callable[[], None]:
-        with self._lock:
-            self._due[action] = is_due
-
-        def cancel() -> None:
-            with self._lock:
-                self._due.pop(action, None)
-
-        return cancel
+    def _act_on_response(self, trap: Trap) -> None:
+        time.sleep(_IN_FLIGHT_S)  # for the server to carry out all that was sent together
+        if not trap.hit(self._worker):
+            return
+        if trap.action == "keep-response":
+            trap.ended.wait()
+        raise ConnectionAbortedError

@@ -13,6 +13,7 @@ from onceproof.harness.episodes.requests import READING_METHODS
 _BEGINNING = re.compile(rb"[A-Z]{3,7} (?:/|http)")
 _WORD = re.compile(r"v[0-9]{1,2}|[_.a-z-]{0,40}|[A-Za-z][a-z]*(?:[A-Z][a-z]{2,})*")
 _READS = (*READING_METHODS, "OPTIONS")
+_UNAVAILABLE = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
 
 def of_call(method: str, target: str) -> Operation:
@@ -41,6 +42,10 @@ class HttpReader:
                 yield of_call(event.method.decode(), event.target.decode())
             elif isinstance(event, h11.EndOfMessage):
                 self._parser = _next_parser(self._parser)
+
+    def refusal(self) -> bytes:
+        """Return the status 503."""
+        return _UNAVAILABLE
 
 
 def _next_parser(parser: h11.Connection) -> h11.Connection:

@@ -1,7 +1,7 @@
 """An operation is one request of a program to a server, or its response to a caller."""
 
 from collections.abc import Iterable
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, runtime_checkable
 
 from onceproof.harness.base.forwarding import Direction
 
@@ -10,21 +10,27 @@ class Operation(NamedTuple):
     """`label` is for a person, such as `COMMIT of orders+outbox`. It `is_write` if it can have a lasting effect.
 
     `shape` tells operations with one label apart, as two statements for one table. Neither has a value of the request.
-    It `is_coarse` if its protocol could not be read.
+    It `is_coarse` if its protocol could not be read, and `is_uncommitted` if only a later commit makes it last.
     """
 
     label: str
     is_write: bool
     shape: str = ""
     is_coarse: bool = False
+    is_uncommitted: bool = False
 
 
 class Recorded(NamedTuple):
-    """An operation that went to a `server` at a time of the monotonic clock. Kafka and the caller have no name."""
+    """An operation that went to a `server` at a time of the monotonic clock. Kafka and the caller have no name.
+
+    `worker` has sent it, if that is known, and `action` is that of the trap which has taken it.
+    """
 
     at: float
     server: str
     operation: Operation
+    worker: int | None = None
+    action: str | None = None
 
 
 class OperationReader(Protocol):
@@ -32,6 +38,15 @@ class OperationReader(Protocol):
 
     def read(self, direction: Direction, data: bytes) -> Iterable[Operation]:
         """Return the operations that these bytes complete. After any error, the connection gets coarse labels."""
+        ...
+
+
+@runtime_checkable
+class Refusing(Protocol):
+    """A reader that knows an error of its server. Without one, a refused request only loses its connection."""
+
+    def refusal(self) -> bytes:
+        """Return the response to the last request that a server gives which is about to close the connection."""
         ...
 
 

@@ -56,9 +56,11 @@ class SqlSession:
 
     def _of_data(self, statement: Statement) -> Operation:
         is_in_transaction = self._has_begun or not self._autocommits
-        if statement.kind == "write" and is_in_transaction:
+        is_uncommitted = statement.kind == "write" and is_in_transaction
+        if is_uncommitted:
             self._uncommitted.append(statement)
-        return Operation(statement.label, statement.kind == "write" and not is_in_transaction, statement.shape)
+        is_write = statement.kind == "write" and not is_in_transaction
+        return Operation(statement.label, is_write, statement.shape, is_uncommitted=is_uncommitted)
 
     def _end(self, control: Statement) -> Iterator[Operation]:
         """End the transaction, as MySQL also does when the next one begins."""

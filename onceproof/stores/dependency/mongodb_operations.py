@@ -16,6 +16,7 @@ _WRITES = ("insert", "update", "delete", "findAndModify", "findandmodify", "bulk
 _DEFINITIONS = ("create", "createIndexes", "drop", "dropIndexes", "dropDatabase", "renameCollection")
 _READS = ("find", "aggregate", "count", "distinct")
 _ENDS = ("commitTransaction", "abortTransaction")
+_SHUTDOWN = {"ok": 0.0, "code": 91, "codeName": "ShutdownInProgress", "errmsg": "The server is shutting down"}
 
 
 class MongoDbReader:
@@ -23,6 +24,7 @@ class MongoDbReader:
 
     def __init__(self) -> None:
         self._frames = Frames(lambda data: _int32(data, 0) if len(data) >= 4 else None)
+        self._request_id = bytes(4)
         self._bson = drivers.load("bson", "mongodb")
         self._any_dates = self._bson.CodecOptions(datetime_conversion=self._bson.DatetimeConversion.DATETIME_AUTO)
 
@@ -31,9 +33,15 @@ class MongoDbReader:
         for message in self._frames.add(data) if direction == "request" else ():
             code = _int32(message, 12)
             if code == _OP_MSG:
+                self._request_id = message[4:8]
                 yield from _of_command(self._bson.decode(_body(message), self._any_dates))
             elif code != _OP_QUERY:
                 raise UnreadableProtocol("it is encrypted or compressed")
+
+    def refusal(self) -> bytes:
+        """Return the error of a server that is shutting down."""
+        rest = self._request_id + _OP_MSG.to_bytes(4, "little") + bytes(5) + bytes(self._bson.encode(_SHUTDOWN))
+        return (8 + len(rest)).to_bytes(4, "little") + bytes(4) + rest
 
 
 def _int32(data: bytes | bytearray, start: int) -> int:
@@ -56,4 +64,5 @@ def _of_command(body: Mapping[str, Any]) -> Iterator[Operation]:
         stores_result = any("$merge" in stage or "$out" in stage for stage in body.get("pipeline", ()))
         is_in_transaction = body.get("autocommit") is False
         label = f"{command} {collection}" if isinstance(collection, str) else command
-        yield Operation(label, is_write=(command not in _READS or stores_result) and not is_in_transaction)
+        writes = command not in _READS or stores_result
+        yield Operation(label, writes and not is_in_transaction, is_uncommitted=writes and is_in_transaction)

@@ -17,6 +17,7 @@ _BULK_EXECUTE = b"\xfa"
 _NEW_SESSION = (b"\x11", b"\x1f")  # another user, and a reset of the connection
 _NO_ATTRIBUTES = b"\x00\x01"
 _LAST_PREPARED = b"\xff" * 4  # MariaDB executes a statement without waiting for its id
+_SHUTDOWN = b"\xff" + (1053).to_bytes(2, "little") + b"#08S01Server shutdown in progress"
 _NOT_POSTGRESQL = re.compile(
     r"""`[^`]*`|/\*.*?\*/|(?:#|--\s)[^\n]*|'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+\"""", re.DOTALL
 )
@@ -42,6 +43,10 @@ class MySqlReader:
             self._is_preparing = False
             if data[_HEADER_BYTES] == 0:
                 self._statements[data[_HEADER_BYTES + 1 : _HEADER_BYTES + 5]] = self._statements[_LAST_PREPARED]
+
+    def refusal(self) -> bytes:
+        """Return the error of a server that is shutting down, which also rolls the transaction back."""
+        return len(_SHUTDOWN).to_bytes(3, "little") + b"\x01" + _SHUTDOWN
 
     def _executed_by(self, packet: bytes) -> bytes:
         payload = packet[_HEADER_BYTES:]

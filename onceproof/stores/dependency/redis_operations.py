@@ -38,6 +38,10 @@ class RedisReader:
                 raise UnreadableProtocol("no command")
             yield from self._of_command(command.upper().replace("EVALSHA", "EVAL"), arguments)
 
+    def refusal(self) -> bytes:
+        """Return the error of a server that is loading its data, as a replica does in a failover."""
+        return b"-LOADING Redis is loading the dataset in memory\r\n"
+
     def _of_command(self, command: str, arguments: list[str]) -> Iterator[Operation]:
         if command in ("MULTI", "EXEC", "DISCARD"):
             written = self._queued
@@ -47,9 +51,10 @@ class RedisReader:
         elif not _WITHOUT_DATA.fullmatch(command):
             table = key_families.label_of(_first_key(command, arguments))
             writes = not _READS.fullmatch(command)
+            is_queued = self._queued is not None
             if writes and self._queued is not None:
                 self._queued.append(table)
-            yield Operation(f"{command} {table}", is_write=writes and self._queued is None)
+            yield Operation(f"{command} {table}", writes and not is_queued, is_uncommitted=writes and is_queued)
 
 
 def _first_key(command: str, arguments: list[str]) -> str:

@@ -4,7 +4,7 @@
     store = { name = "dependency", dependency = "db", table = "balances" }
 
 Episodes compare all tables of such a dependency anyway, but plans aim only at those that are outputs. To hold a write,
-onceproof holds any request to that server. `fail-dependency` has the other failures.
+onceproof holds any write to that server. `fail-dependency` has the other failures.
 """
 
 # ruff: noqa: D102  # the protocols describe the methods
@@ -15,6 +15,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from onceproof.harness.context.operations.operation import Operation
+from onceproof.harness.context.operations.trap import Trap
 from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, Row, StoreTraits
 from onceproof.harness.model.stores.store import DependencyTableSpec
 
@@ -44,8 +46,18 @@ class _Table:
         return list(map(_as_record, self._rows()))
 
     def disturb(self, _mode: Mode, _fault: str) -> Disturbance:
-        hold = self._dependencies.links.taps[self._params.dependency].hold()
-        return Disturbance(end=hold.ended.set, reached=lambda: hold.is_reached, widen=hold.widen)
+        tap = self._dependencies.links.taps[self._params.dependency]
+        traps = [tap.set(Trap(action="hold", aims_at=_is_write))]
+
+        def widen() -> None:
+            traps[0].action = "withhold"
+            traps.append(tap.set(Trap(action="withhold", aims_at=_is_write, lasts=True)))
+
+        def end() -> None:
+            for trap in traps:
+                trap.end()
+
+        return Disturbance(end=end, reached=lambda: bool(traps[0].hits), widen=widen)
 
     def locks(self) -> bool:
         return True
@@ -53,6 +65,10 @@ class _Table:
     def _rows(self) -> Sequence[Mapping[str, Any]]:
         tables = self._dependencies.scan(self._params.dependency)
         return next((table.items for table in tables if table.name == self._params.table), ())
+
+
+def _is_write(operation: Operation) -> bool:
+    return operation.is_write
 
 
 def _as_record(row: Mapping[str, Any]) -> Row:

@@ -12,6 +12,7 @@ _REFUSES_ENCRYPTION = b"N"
 _END_A_TURN = (b"Q", b"S", b"H")  # Query, Sync and Flush
 _READY = b"Z"
 _FAILED = b"E"
+_SHUTDOWN = b"SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0"
 
 
 class PostgreSqlReader:
@@ -43,6 +44,10 @@ class PostgreSqlReader:
             for message in self._responses.add(data):
                 if message.startswith(_READY):
                     self._session.has_failed = message.endswith(_FAILED)
+
+    def refusal(self) -> bytes:
+        """Return the error of a server that is shutting down, which also rolls the transaction back."""
+        return b"E" + (4 + len(_SHUTDOWN)).to_bytes(4) + _SHUTDOWN
 
     def _executed_by(self, message: bytes) -> bytes:
         if not self._has_started:

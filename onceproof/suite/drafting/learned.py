@@ -9,9 +9,9 @@ from onceproof.harness.episodes import words
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
+from onceproof.run.episodes.recording import SampleOperations
 from onceproof.suite.drafting import operation_lines
 from onceproof.suite.drafting.experiment.conduct import Experiment
-from onceproof.suite.drafting.sample_operations import SampleOperations
 
 _SHOWN_MAX = 8
 

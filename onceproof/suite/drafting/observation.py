@@ -5,11 +5,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from onceproof.harness.codecs.codec import Codec
+from onceproof.run.episodes.recording import NONE_RECORDED, SampleOperations
 from onceproof.suite.drafting.experiment.conduct import Experiment
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.offers import Taken
 from onceproof.suite.drafting.programs import Program
-from onceproof.suite.drafting.sample_operations import NONE_RECORDED, SampleOperations
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework

@@ -7,7 +7,7 @@ from itertools import groupby
 from onceproof.harness.context.operations.operation import Recorded
 from onceproof.harness.episodes import words
 from onceproof.harness.model.applications.dependencies import DATABASE
-from onceproof.suite.drafting.sample_operations import SampleOperations
+from onceproof.run.episodes.recording import SampleOperations
 
 _WIDTH = 120
 _SHOWN_MAX = 40
@@ -17,7 +17,7 @@ _UNBROKEN = "\N{NO-BREAK SPACE}"
 def of_step(operations: SampleOperations, step: int, indent: str) -> list[str]:
     """Return the lines under a sample; none if no sample has operations."""
     if step >= len(operations.of_steps):
-        return [f"{indent}operations: not recorded, since the earlier samples took long"] if operations.of_steps else []
+        return [f"{indent}operations: not recorded, since {operations.why_partial}"] if operations.of_steps else []
     labels = [_labels(recorded) for recorded in operations.of_steps]
     if labels[step] and (first := labels.index(labels[step])) < step:
         return [f"{indent}operations: as for sample {first + 1}"]

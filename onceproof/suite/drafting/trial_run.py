@@ -2,7 +2,8 @@
 
 import re
 import time
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections import Counter
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -13,11 +14,14 @@ from onceproof.harness.context import databases
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.operations import http
 from onceproof.harness.context.operations.operation import Recorded
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.model.applications.setup import Moment
 from onceproof.harness.model.stores.databases import is_sqlite_file
 from onceproof.run import setup
 from onceproof.run.episodes import outputs
-from onceproof.run.episodes.rig import Rig, common_timestamp_ms
+from onceproof.run.episodes.recording import NONE_RECORDED, Recording, SampleOperations
+from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
 from onceproof.run.run import Run
 from onceproof.suite.drafting import built_in_database, change_events, compose_services, feeding, programs
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
@@ -26,7 +30,6 @@ from onceproof.suite.drafting.observation import Calls
 from onceproof.suite.drafting.offers import Offers
 from onceproof.suite.drafting.programs import Program, Readiness
 from onceproof.suite.drafting.replication import SlotWatch
-from onceproof.suite.drafting.sample_operations import NONE_RECORDED, Recording, SampleOperations
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.trial_program import TrialProgram
@@ -34,6 +37,7 @@ from onceproof.suite.drafting.trial_servers import TrialServers
 from onceproof.suite.drafting.trial_watch import LOOK_S, START_S, TrialWatch
 
 PATIENT_S = 35.0
+_RECORDING_S = 20.0
 TIMER_S = 65.0  # for a relay that polls once a minute
 _REFUSALS_MAX = 4
 _IN_STATE = re.compile(r"\{state\}/([^?]+)")
@@ -56,6 +60,7 @@ class Trial:
     def __init__(self, run: Run, start: Start, offers: Offers) -> None:
         assert isinstance(run.workers, Instances)
         self.run = run
+        self._calls_taken = Counter[str]()
         self.start = start
         self.offers = offers
         self.instances = run.workers
@@ -92,7 +97,7 @@ class Trial:
             self.servers.database = databases.url(run.plan, run.cluster, run.folder)
         named_topics = [given.topic for given in samples if given.topic and given.records]
         self.watch.admit([*named_topics, *self.start.topics])
-        run.dependencies.record_operations()
+        run.dependencies.on_operation = self.watch.operations.append
         self.instances.prepare()
         urls = {given.topic: self.servers.url_for_sql(given, self.start) for given in samples if given.transactions}
         self._start_programs(samples)
@@ -152,24 +157,38 @@ class Trial:
         if experiment.load is None:
             return NONE_RECORDED
         self._say("sending one more copy, to record its operations")
-        recording = Recording(
-            rig, experiment.load, self._operations, settle_s=experiment.settle_s, waivers=self._waivers
-        )
-        return recording.record(
-            owes_commit=lambda: bool(self.watch.traffic.commits - {"transaction"}) and program.is_behind()
-        )
+        load = experiment.load
+        promises = Promises(waivers=self._waivers)
+        number = max(copy.episode for copy in load.copies) + 1
+        copy = Copy(episode=number, length=len(load.renaming.steps), mode="paced")
 
-    def _operations(self) -> Iterator[Recorded]:
-        """Yield all operations of the programs so far."""
+        def has_effects(sent: int, look: Look) -> bool:
+            return not replace(load, copies=[replace(copy, length=sent)], last=look).judge(promises)[1].damages
+
+        def owes_commit() -> bool:
+            return bool(self.watch.traffic.commits - {"transaction"}) and program.is_behind()
+
+        recording = Recording(
+            rig,
+            load.renaming,
+            copy,
+            take_new=self._new_operations,
+            has_effects=has_effects,
+            settle_s=experiment.settle_s,
+        )
+        return recording.record(owes_commit, _RECORDING_S)
+
+    def _new_operations(self) -> list[Recorded]:
+        """Return the operations of the programs since the last call."""
         self.watch.pump()
-        yield from self.watch.operations
-        for recorder in self.run.dependencies.links.recorders.values():
-            yield from recorder.recorded.copy()
+        new = self.watch.operations.copy()
+        del self.watch.operations[: len(new)]
         stores: Mapping[str, Any] = self.run.context.stores
         for api in self.start.apis:
-            yield from (
-                Recorded(call.at, api.name, http.of_call(call.method, call.path)) for call in stores[api.name].calls()
-            )
+            calls = stores[api.name].calls()[self._calls_taken[api.name] :]
+            self._calls_taken[api.name] += len(calls)
+            new += [Recorded(call.at, api.name, http.of_call(call.method, call.path)) for call in calls]
+        return new
 
     def _await_relay(self, settle_s: float) -> None:
         """Raise EffectsCameLate if the calls reach a topic only now, and DeadlineError if it uses no topic at all."""

@@ -5,6 +5,7 @@ import threading
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context import replication
+from onceproof.harness.context.dependencies.links import Way
 from onceproof.harness.context.dependencies.of_run import ClusterDatabase
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.model.applications.dependencies import DATABASE
@@ -50,7 +51,7 @@ class TrialServers:
                 database.start()
                 self.database = topology.database(cluster.address.ports, topology.OBSERVER_LANE)
             direct = topology.database(cluster.address.ports, lane).split("/")[2]
-            self._run.dependencies.links.tap_only(DATABASE, [direct])
+            self._run.dependencies.tap_only(DATABASE, [Way(direct)])
         return self._run.dependencies.links.route(direct)
 
     def url_for_sql(self, samples: Samples, start: Start) -> str:

@@ -44,7 +44,7 @@ _EXPECTS_TOPICS = "if it expects a topic to exist, add --topic NAME"
 
 
 class TrialWatch:
-    """`traffic`, `footprint` and the `operations` on Kafka are of all programs, for which `topics` were created."""
+    """`traffic`, `footprint` and the new `operations` are of all programs, for which `topics` were created."""
 
     def __init__(
         self,
@@ -160,8 +160,7 @@ class TrialWatch:
                 old_clients.check(event["api"], event["version"])
                 body = self._named(event["body"])
                 self.traffic.on_request(event["api"], body, event["at"])
-                if operation := kafka.of_request(event["api"], body):
-                    self.operations.append(Recorded(event["at"], "", operation))
+                self.operations += [Recorded(event["at"], "", made) for made in kafka.of_request(event["api"], body)]
                 if program is not None:
                     program.on_request(event["api"], body, event["at"])
                     self.traffic.of_connect |= program.storage_topics - self.assigned()
