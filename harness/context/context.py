@@ -49,6 +49,13 @@ _HUNG = "the application is hung"
 E = TypeVar("E", bound=Event)
 
 
+@dataclass
+class Sweeper:
+    """A run of episodes sets `sweep` once it has its standard. It takes the planned fault, and then its keys."""
+
+    sweep: Callable[..., None] = lambda *_, **__: None
+
+
 @dataclass(frozen=True, kw_only=True)
 class FaultContext:
     """Everything that a fault may use during a run.
@@ -71,6 +78,7 @@ class FaultContext:
     visible: VisibleRows = field(default_factory=VisibleRows)
     share_log: ShareLog = field(default_factory=ShareLog)
     starting: threading.Event = field(default_factory=threading.Event)
+    sweeper: Sweeper = field(default_factory=Sweeper)
 
     @property
     def nodes(self) -> Nodes:

@@ -65,14 +65,14 @@ def witnessed(plan: Plan, events: Events) -> list[FaultWitnessed]:
 def vacuous(plan: Plan, events: Events) -> list[Reason]:
     """Return every reason for which the run is vacuous; none if it is not."""
     found: list[tuple[str, str]] = []
-    if events.first(Outcome, type="ok") is None and not _halted(plan, events):
+    if plan.has_load and events.first(Outcome, type="ok") is None and not _halted(plan, events):
         found.append(("never-committed", "no worker ever committed"))
     if plan.scenario.cluster.aged and not _halted(plan, events):
         awaited = events.first(AgeingAwaited)
         unseen = plan.scenario.cluster.aged if awaited is None else awaited.unseen
         found += [("not-aged", f"the scenario asks for an aged cluster, but no {each} was seen") for each in unseen]
     least = plan.scenario.workload.records
-    for each in events.of(Finished, source="generator"):
+    for each in events.of(Finished, source="generator") if plan.has_load else ():
         if (each.acknowledged or 0) < least:
             found.append(("too-few-inputs", f"only {each.acknowledged} of at least {least} inputs were acknowledged"))
         if any(load.aborted for load in plan.scenario.loads.values()) and not each.bait:
@@ -106,6 +106,8 @@ def not_shown(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
         problems.append(f"it was cut short: {cut_short.reason}")
     if healed is None:
         return [f"fault {planned.id}: {says}" for says in [*problems, "it was never healed"]]
+    if planned.traits.sweeps:  # each of its trials has waited for the program
+        return [f"fault {planned.id}: {says}" for says in problems]
     commits = events.tally.commits
     own_workers = plan.scenario.app is None
     if (

@@ -25,7 +25,7 @@ from onceproof.harness.record.events import (
     parse,
 )
 
-SCHEMA_VERSION = 8
+SCHEMA_VERSION = 9
 OF_TRANSACTIONS: tuple[type[Event], ...] = (Began, Invoked, Outcome)
 _BYTES_MAX = 4_000_000_000  # a run of a hundred million records has less
 E = TypeVar("E", bound=Event)
@@ -167,7 +167,7 @@ def _parse(lines: Iterable[str], where: str, wanted: Callable[[int], bool]) -> I
             if raw.get("event") != HistoryBegins.kind:
                 raise BadInput(f"{place}: expected a header with schema_version {SCHEMA_VERSION}")
             version = raw.get("schema_version")
-            documents.check_version(place, version, [1, 3, 4, 5, 6, 7, SCHEMA_VERSION])
+            documents.check_version(place, version, [1, 3, 4, 5, 6, 7, 8, SCHEMA_VERSION])
         try:
             event = parse(_from_version_1(raw) if version == 1 else raw)
         except ValueError as error:

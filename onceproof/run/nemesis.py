@@ -44,6 +44,7 @@ from onceproof.run.loss_traces import LossTraces
 
 _PHASE_DEADLINE_S = 90.0
 _FIRST_START_S = 1_800.0
+_SWEEP_S = 4_500.0
 _COMMIT_DEADLINE_S = 20.0
 _UNDER_FAULT_MAX_S = 60.0
 _RECOVERY_DEADLINE_S = 60.0
@@ -104,6 +105,11 @@ class Nemesis:
             is_over = self._ended[planned.id].is_set
             abort = context.workers.failures.check_started
             until(f"fault {planned.id} to end", is_over, deadline_s=_FIRST_START_S, abort=abort)
+
+    def await_sweep(self) -> None:
+        """Wait until the sweep has ended, which has deadlines of its own and ends if the workers fail."""
+        for planned in (planned for planned in self._context.plan.faults if planned.traits.sweeps):
+            until(f"fault {planned.id} to end", self._ended[planned.id].is_set, deadline_s=_SWEEP_S)
 
     def start(self) -> None:
         """Start the other faults. The plan's times (`at_s`) count from this call."""

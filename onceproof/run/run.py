@@ -73,6 +73,8 @@ from onceproof.run.pacing import Pacing
 from onceproof.run.room import Room, keep, new_folder
 from onceproof.run.source import source_of
 from onceproof.run.spark_turn import ONE_RUN
+from onceproof.run.sweep.operations import Operations
+from onceproof.run.sweep.sweep import Sweep
 from onceproof.run.write_watch import WriteWatch
 from onceproof.workloads import processes
 
@@ -166,6 +168,7 @@ class Run:
             self.workers.stores, self.workers.servers = self.context.stores, self._servers
             self.workers.dependencies = self.dependencies
             self.workers.on_prepared = partial(setup.execute, self.context, self.folder, "before-start")
+        self._operations = Operations(self.context) if faults and self.plan.sweeps else None
         self._serving = [each for each in self.context.stores.values() if isinstance(each, Serving)]
         self._nemesis = Nemesis(self.context, LossTraces(self.context, self.folder, self._master))
         self._writes = WriteWatch(self.context, self.folder)
@@ -369,7 +372,7 @@ class Run:
         for line in self._project.project.summary if self._project else ():
             self.progress.say(line)
         self.dependencies.start()
-        wire.start(self.context, self.on_request)
+        wire.start(self.context, self._operations.on_proxy_event if self._operations else self.on_request)
         self._ageing.prepare()
         ready.make_topics(self.context)
         groups.configure(self.context)
@@ -399,7 +402,7 @@ class Run:
 
     def _run_faults(self) -> None:
         lookout = None
-        if self.episodes and self.steering:
+        if self.episodes and self.steering and self.plan.has_load:
             lookout = Lookout(self.context, self.episodes, self.steering, self.progress.say)
             self._nemesis.why_left_out = lookout.why_left_out
             self.episodes.stops_at_first_difference = self.steering.needs_one_finding
@@ -460,20 +463,32 @@ class Run:
     def _begin_load(self) -> None:
         if self.names.pipeline.expectation.episodes:
             early = (fault.traits for fault in self.plan.faults if fault.traits.before_load)
-            hits_first_batch = self._faults and not all(traits.before_start for traits in early)
+            hits_first_batch = self._faults and not all(traits.before_start or traits.sweeps for traits in early)
             self.episodes = EpisodeConduct(self.context, self.folder, self._master, self.progress.say)
-            self.workers.processes.episodes = self.episodes.begin(measures=not hits_first_batch)
+            self.episodes.begin(measures=not hits_first_batch)
         self.context.visible.begin()
+        if self.episodes and self._operations:
+            self._sweep(self.episodes, self._operations)
+        if self.episodes:
+            self.workers.processes.episodes = self.episodes.for_generator()
         if self._faults:
             self._nemesis.arm()
         self.workers.send_load()
-        self.on_load()
+        if not self._operations:
+            self.on_load()
         self.history.wait(
             "the generator's first records",
             Sent,
             deadline_s=ready.DEADLINE_S,
             abort=self.workers.failures.check_started,
         )
+
+    def _sweep(self, episodes: EpisodeConduct, operations: Operations) -> None:
+        self.context.sweeper.sweep = Sweep(self.context, episodes, operations, self.progress.say)
+        episodes.stops_at_first_difference = not self.plan.has_load
+        self.on_load()
+        self._nemesis.arm()
+        self._nemesis.await_sweep()
 
     def _schema_registry(self) -> str:
         """Return the URL of the run's Schema Registry, which is started unless the scenario names one; or nothing."""

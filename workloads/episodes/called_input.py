@@ -137,6 +137,12 @@ def _secrecy(renaming: Renaming) -> Secrecy:
     return Secrecy(renaming.steps)
 
 
+def usual_statuses(renaming: Renaming, source: str, statuses: Sequence[int]) -> dict[int, int]:
+    """Return the `statuses` of the steps that are calls of a source, by their positions."""
+    steps = zip(renaming.steps, statuses, strict=False)
+    return {step.call.position: status for step, status in steps if step.call and step.source == source}
+
+
 def callee_of(source: Mapping[str, Any], timeout_s: float) -> Callee:
     """Return what takes the calls of a source's configuration."""
     if is_sql(source):

@@ -96,6 +96,7 @@ class Sender:
         self._responses = responses
         self.failures: list[str] = []
         self.last_reply: Reply | None = None
+        self.latest_variants: Mapping[int, int] = {}  # those of the tokens of the episode that has begun last
         self._script = script
         self._steps = script.renaming.steps
         self._key_slots = [script.renaming.key_slots(step) for step in self._steps]
@@ -135,6 +136,7 @@ class Sender:
                 break
         self._open.append(min(tried, key=lambda episode: episode.changes_of_partition))
         self._note_reads(self._open[-1])
+        self.latest_variants = self._open[-1].variants
         return statuses
 
     def waiting(self, limits: Limits) -> int:

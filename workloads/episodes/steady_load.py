@@ -13,7 +13,7 @@ from typing import Any
 from onceproof.harness.episodes import copies
 from onceproof.harness.record.tables import COPIES
 from onceproof.workloads.episodes.bulk import Bulk
-from onceproof.workloads.episodes.called_input import CalledInput
+from onceproof.workloads.episodes.called_input import CalledInput, usual_statuses
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.episodes.sender import Sender
@@ -48,10 +48,10 @@ class SteadyLoad:
         self._planned = islice(planned, script.renaming.episodes_max - first)
         for stream in streams:
             stream.sent = told["sent"].get(stream.source["name"], 0)
+        called = {stream.source["name"]: stream for stream in streams if stream.source["traits"].get("called")}
         self.called = {
-            stream.source["name"]: CalledInput(stream, _usual_statuses(script, stream, told))
-            for stream in streams
-            if stream.source["traits"].get("called")
+            name: CalledInput(stream, usual_statuses(script.renaming, name, told["statuses"]))
+            for name, stream in called.items()
         }
         self._acknowledged_at = self._next_at = time.monotonic()
         self._sender = Sender(
@@ -147,8 +147,3 @@ class SteadyLoad:
             time.sleep(_TICK_S)
         self._sender.cut_short()
         self._parts.write()
-
-
-def _usual_statuses(script: Script, stream: Stream, told: Mapping[str, Any]) -> dict[int, int]:
-    steps = zip(script.renaming.steps, told["statuses"], strict=False)
-    return {step.call.position: status for step, status in steps if step.call and step.source == stream.source["name"]}

@@ -96,6 +96,8 @@ class Generator:
             self._streams[0].send_again(**self._config["closing"])
         elif not self._child.begun.wait(_BEGIN_DEADLINE_S):
             sys.exit(f"the command `begin` did not come within {_BEGIN_DEADLINE_S} s")
+        elif self._child.episodes.get("is_empty"):  # the sweep has sent all episodes of the run
+            self._child.emit("sent", records=0, acknowledged=0)
         elif self._child.episodes:
             from onceproof.workloads.episodes.steady_load import SteadyLoad
 

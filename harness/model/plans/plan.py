@@ -99,6 +99,16 @@ class Plan:
         return max(work.records / work.records_per_s, _ends_s(self.faults), drawn_s)
 
     @property
+    def sweeps(self) -> bool:
+        """Whether one of its faults is the sweep."""
+        return any(fault.traits.sweeps for fault in self.faults)
+
+    @property
+    def has_load(self) -> bool:
+        """Whether the generator sends anything. The sweep sends its own episodes."""
+        return not self.sweeps or len(self.faults) > 1
+
+    @property
     def digest(self) -> str:
         """The first eight hexadecimal digits of the plan's SHA-256; topics, groups and transactional ids contain it."""
         return hashlib.sha256(self.to_json().encode()).hexdigest()[:8]

@@ -31,6 +31,7 @@ class FaultTraits(Strict):
       instances do, so that their first batch has rows.
     - `before_start`: with `before_load`, it is injected before an application first starts, and is over before the
       standard of its episodes is measured.
+    - `sweeps`: with `before_load`, it aims at recorded operations, and sends episodes of its own.
     - `stops_commits`: no transaction can be committed while it lasts.
     - `refuses_writes`: the output that its `FaultTarget` has as `role` refuses writes while it lasts.
     - `kills`: the node that it is aimed at is killed.
@@ -54,6 +55,7 @@ class FaultTraits(Strict):
     before_load: bool = False
     backlog: bool = False
     before_start: bool = False
+    sweeps: bool = False
     stops_commits: bool = False
     refuses_writes: bool = False
     kills: bool = False

@@ -137,6 +137,7 @@ from onceproof.harness.record.events.of_the_run import (
     Stalled,
     WorkloadFailed,
 )
+from onceproof.harness.record.events.of_trials import CalmEpisodesEnded, Moment, SeenOperation, SweepEnded, TrialEnded
 
 __all__ = [
     "Aged",
@@ -148,6 +149,7 @@ __all__ = [
     "BulkSent",
     "CallsAnswered",
     "CallsDisturbed",
+    "CalmEpisodesEnded",
     "ClientError",
     "ClientFailed",
     "ClusterSample",
@@ -192,6 +194,7 @@ __all__ = [
     "LoadHeld",
     "LoadRested",
     "MembersRemoved",
+    "Moment",
     "NoCommitUnderFault",
     "NodeExited",
     "NodeReplaced",
@@ -227,6 +230,7 @@ __all__ = [
     "RowsCommittedLate",
     "RunDescribed",
     "Scalar",
+    "SeenOperation",
     "Sent",
     "ShareGroupDescribed",
     "Spawned",
@@ -236,8 +240,10 @@ __all__ = [
     "StoreCommitDelivered",
     "StoreCommitEvent",
     "StoreCommitSent",
+    "SweepEnded",
     "TopicRecreated",
     "ToxiproxyRestarted",
+    "TrialEnded",
     "Unflushed",
     "WentOn",
     "WorkerEvent",

@@ -52,29 +52,30 @@ class EpisodeConduct:
         self._folder = folder
         self._say = say
         self.promises = promises.of_scenario(context.plan.scenario)
-        self._renaming = read_renaming(processes.sources(), processes.first_id)
+        self.renaming = read_renaming(processes.sources(), processes.first_id)
         assert isinstance(context.workers, Instances)
-        context.workers.dependencies.know_samples(self._renaming.steps)
-        self.steps = len(self._renaming.steps)
+        context.workers.dependencies.know_samples(self.renaming.steps)
+        self.steps = len(self.renaming.steps)
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
-        self._effects = RunEffects(
-            context, folder, master, renaming=self._renaming, promises=self.promises, timestamp_ms=self._timestamp_ms
+        self.effects = RunEffects(
+            context, folder, master, renaming=self.renaming, promises=self.promises, timestamp_ms=self._timestamp_ms
         )
-        self._mirrors = self._effects.mirrors
+        self._mirrors = self.effects.mirrors
         self._before: Look = []
+        self._own_rig: Rig | None = None
         self._sent: dict[str, int] = {}
-        self._first_episode = standard.episodes_of_second_measurement(self.steps).stop
-        self.last_wait = LastWait(context, self, self._effects, self._quiet_s, say)
+        self.first_episode = standard.episodes_of_second_measurement(self.steps).stop
+        self.last_wait = LastWait(context, self, self.effects, self.quiet_s, say)
         self.stops_at_first_difference = False
         self.wanted_control: control.Wanted | None = None
 
     def look(self) -> Look:
         """Return what the outputs hold."""
-        return self._effects.look()
+        return self.effects.look()
 
     @property
     def _standard(self) -> Standard | None:
-        return self._effects.standard
+        return self.effects.standard
 
     def is_behind(self) -> bool:
         """Return whether the program has a lag."""
@@ -90,32 +91,38 @@ class EpisodeConduct:
         """Raise the failure of the instances, if there is one."""
         self._context.workers.failures.check()
 
-    def begin(self, *, measures: bool) -> dict[str, Any]:
-        """Measure the standard if that can be done now, and return what the generator must know of it."""
+    def begin(self, *, measures: bool) -> None:
+        """Measure the standard if that can be done now."""
         plan = self._context.plan
         is_seeded = any(step.preload or step.when == "after-start" for step in plan.scenario.setup)
         if is_seeded or self._mirrors.tables or self._context.names.pipeline.takes_only_sql:
             # The program may still work on what it was seeded with.
-            self._new_rig().settle(self._quiet_s, is_complete=self._mirrors.are_equal, patience_s=_SNAPSHOT_S)
+            self._new_rig().settle(self.quiet_s, is_complete=self._mirrors.are_equal, patience_s=_SNAPSHOT_S)
         if any(fault.traits.before_start for fault in plan.faults):
-            self._effects.note_backdrop()
+            self.effects.note_backdrop()
         if self._context.names.pipeline.takes_requests:
             is_ours = plan.scenario.workload.database == POSTGRESQL
             outputs.spread_sequences(self._context, self._context.workers.processes.database if is_ours else "")
-            self._new_rig().note_reads(self._renaming)
+            self._new_rig().note_reads(self.renaming)
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
             try:
                 self._measure(is_late=False)
             except DeadlineError as error:
                 raise WorkloadError(f"the program has not processed the samples, before any fault: {error}") from error
-        groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
+
+    def for_generator(self) -> dict[str, Any]:
+        """Return what the generator must know of the standard, and of the episodes that were sent before it."""
+        plan = self._context.plan
+        self._sent = self._own_rig.sent if self._own_rig else self._sent
+        groups = {step.source: list(self.groups(step.source)) for step in self.renaming.steps}
         # The partitions of a spread episode would be repeated in another order.
         repeats_inputs = any(fault.traits.repeats_inputs for fault in plan.faults)
-        is_called = all(step.call for step in self._renaming.steps)
+        is_called = all(step.call for step in self.renaming.steps)
         return {
+            "is_empty": not plan.has_load,
             "sent": self._sent,
-            "first_episode": self._first_episode,
+            "first_episode": self.first_episode,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "statuses": self._standard.statuses if self._standard else [],
@@ -124,16 +131,27 @@ class EpisodeConduct:
             "spreads": is_called or (self._pace.is_quick and all(groups.values()) and not repeats_inputs),
         }
 
+    def own_rig(self) -> Rig:
+        """Return the rig that has measured the standard. Its further episodes are judged as those of the load are."""
+        assert self._own_rig is not None and self._standard is not None
+        self._own_rig.usual_statuses = self._standard.statuses
+        return self._own_rig
+
+    @property
+    def partitions(self) -> int:
+        """The most partitions that an input has."""
+        return max(source.partitions for source in self._context.names.pipeline.sources)
+
     def _steps_in_brief(self) -> Iterator[dict[str, Any]]:
         """Yield the `kind` of each call, and how many `records` or rows it adds to each output."""
-        for index, step in enumerate(self._renaming.steps):
+        for index, step in enumerate(self.renaming.steps):
             added = self._standard.added_by(index) if self._standard else ()
             yield {"kind": step.call and step.call.name, "records": Counter(effect.output for effect in added)}
 
     def await_effects(self) -> None:
         """Wait until the effects are those of the standard, or have stopped changing. The lag is 0 by now."""
         if self._standard is None:
-            self._sent = self._effects.inputs_by_source()
+            self._sent = self.effects.inputs_by_source()
             self._measure(is_late=True)
         if rest.follows_from_offsets(self._context.names.pipeline) and not self._mirrors.tables:
             return
@@ -144,12 +162,12 @@ class EpisodeConduct:
 
         The totals are right only if the load `is_resting`.
         """
-        return self._effects.outcome_so_far(is_resting=is_resting)
+        return self.effects.outcome_so_far(is_resting=is_resting)
 
     def count_around(self, moment: float) -> tuple[int, int]:
         """Return how many episodes of the load have begun until a moment, and how many since."""
-        self._effects.update_ledger()
-        return self._effects.count_around(moment)
+        self.effects.update_ledger()
+        return self.effects.count_around(moment)
 
     @property
     def moves_totals(self) -> bool:
@@ -166,32 +184,33 @@ class EpisodeConduct:
         if self._standard is None:
             return
         events = self._context.history.events()
-        outcome = self._effects.store(self._effects.final_look()).after_rest(finality.rested_s(events))
+        outcome = self.effects.store(self.effects.final_look()).after_rest(finality.rested_s(events))
         if events.first(WorkloadFailed):  # no control run says anything about what the program has not come to
-            passing = Passing(self._effects.copies(), outcome.damages, self.steps)
+            passing = Passing(self.effects.copies(), outcome.damages, self.steps)
             damages = [damage for damage in outcome.damages if not passing.may_be_on_its_way(*damage)]
             outcome = replace(outcome, damages=damages, shared=())
         since = blame.calm_since(self._context.plan.scenario, events)
-        calm = None if since is None or not outcome.damages else Calm(since, *self._effects.count_around(since))
-        decides_blame = Blame(outcome, self._standard, self.promises, calm=calm).needs_control
+        calm = None if since is None or not outcome.damages else Calm(since, *self.effects.count_around(since))
+        decides_blame = Blame(outcome, self._standard, self.promises, calm=calm, events=events).needs_control
         if decides_blame or outcome.histories:
             self.wanted_control = control.Wanted(
-                records=self._effects.steady_inputs(),
+                records=self.effects.steady_inputs(),
                 timestamp_ms=self._timestamp_ms,
                 histories=outcome.histories,
                 decides_blame=decides_blame,
             )
 
     @property
-    def _quiet_s(self) -> float:
+    def quiet_s(self) -> float:
+        """For how long the outputs must stay as they are, before an episode without a fault is over."""
         is_tracked = self._context.names.pipeline.claim.records_progress
-        is_answered = all(step.call for step in self._renaming.steps)
+        is_answered = all(step.call for step in self.renaming.steps)
         return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
     @coded("no-standard")
     def _measure(self, *, is_late: bool) -> None:
-        rig = self._new_rig()
-        measuring = Measuring(rig, self._renaming, self.promises, before=self._before, quiet_s=self._quiet_s)
+        self._own_rig = rig = self._new_rig()
+        measuring = Measuring(rig, self.renaming, self.promises, before=self._before, quiet_s=self.quiet_s)
         replay = self._context.workers.processes.replay
         if replay and replay.histories:
             histories = [History(*history) for history in replay.histories]
@@ -205,20 +224,20 @@ class EpisodeConduct:
 
         self._say(f"sending the {counted(self.steps, 'sample')} without faults, to learn their effects")
         began = time.monotonic()
-        rig.send_beginnings(self._renaming, "burst")
+        rig.send_beginnings(self.renaming, "burst")
         rig.refuse_failures()
         beginnings = rig.settle(
-            self._quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
+            self.quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
         )
         patience_s = _UNEQUAL_S + time.monotonic() - began
         measuring.send_standard(beginnings, "paced")
         rig.refuse_failures()
         moments = measuring.conclude(measuring.await_standard(patience_s), patience_s)
         rig.write_ledger()
-        self._effects.own_copies = rig.copies
+        self.effects.own_copies = rig.copies
         self._sent = rig.sent
-        self._first_episode = measuring.first_free
-        self._effects.adopt(moments, episodes=max(measuring.first_free, self._effects.episodes), is_late=is_late)
+        self.first_episode = measuring.first_free
+        self.effects.adopt(moments, episodes=max(measuring.first_free, self.effects.episodes), is_late=is_late)
 
     def _new_rig(self) -> Rig:
         processes = self._context.workers.processes

@@ -44,13 +44,21 @@ class LastWait:
         return max(patience_s + self._quiet_s, described_s) if patience_s else self._quiet_s
 
     def wait(self, *, stops_early: bool, reads_outputs: bool) -> None:
-        """Wait until the outputs rest. Raises DeadlineError.
+        """Wait as `rest` does, at the end of the run. Without a load, the time since an earlier rest counts."""
+        has_rested = self._look is not None and not self._context.plan.has_load
+        patience_s = self.rest(stops_early=stops_early, reads_outputs=reads_outputs, goes_on=has_rested)
+        if self.seconds_for(patience_s) < self.seconds_for(self._outcome.patience_s):
+            note(self._context, WAIT_CUT_SHORT, rested_s=patience_s)
+
+    def rest(self, *, stops_early: bool, reads_outputs: bool, goes_on: bool = False) -> float:
+        """Wait until the outputs rest, and return the patience that they have had. Raises DeadlineError.
 
         If it `stops_early`, one final difference is enough, and the others stay open. A program that `reads_outputs`
-        is not at rest while it has a lag there.
+        is not at rest while it has a lag there. If it `goes_on`, outputs that are unchanged have rested all the time.
         """
         judges_all_rows = self._context.plan.scenario.episodes.invariants or self._effects.mirrors.tables
-        self._changed_at = time.monotonic()
+        if not (goes_on and self._effects.whole_look() == self._look):
+            self._changed_at = time.monotonic()
 
         def patience_s() -> float:
             if stops_early and not judges_all_rows:
@@ -74,8 +82,7 @@ class LastWait:
         deadline_s = 2 * self.seconds_for(finality.HELD_S)
         what = "the effects to stop changing"
         until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._program.check)
-        if self.seconds_for(patience_s()) < self.seconds_for(self._outcome.patience_s):
-            note(self._context, WAIT_CUT_SHORT, rested_s=patience_s())
+        return patience_s()
 
     def _take_look(self) -> None:
         look = self._effects.whole_look()

@@ -19,7 +19,7 @@ from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
-from onceproof.workloads.episodes.called_input import CalledInput
+from onceproof.workloads.episodes.called_input import CalledInput, usual_statuses
 from onceproof.workloads.episodes.caller import Reply
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
@@ -69,7 +69,8 @@ class Rig:
     `draining_s` is for how long the outputs kept changing in the last `settle`. `safe_quiet_s` is longer than
     the pauses that the program has made between effects of committed inputs, as a slow relay does. `statuses` has
     those of the steps of each episode, and `failures` says why the last episodes that were sent have ended early. A new
-    row in an output that `waivers` name, as in a table of heartbeats, is not taken for a late effect.
+    row in an output that `waivers` name, as in a table of heartbeats, is not taken for a late effect. Once the
+    `usual_statuses` of the steps are set, a call that fails is treated as the load treats it.
     """
 
     def __init__(
@@ -95,6 +96,9 @@ class Rig:
         self.draining_s = 0.0
         self.safe_quiet_s = 0
         self.statuses: dict[int, list[int]] = {}
+        self.variants: dict[int, Mapping[int, int]] = {}
+        self.usual_statuses: Sequence[int] = ()
+        self._sender: Sender | None = None
         self.failures: Sequence[str] = ()
         self.last_reply: Reply | None = None
         self._streams: dict[str, Stream] = {}
@@ -162,7 +166,7 @@ class Rig:
             finished=self.copies.append,
             timestamp_ms=self.timestamp_ms + first_step,
             called={
-                name: CalledInput(stream, None, timeout_s=_FIRST_CALL_S)
+                name: CalledInput(stream, self._usual(renaming, name), timeout_s=_FIRST_CALL_S)
                 for name, stream in streams.items()
                 if stream.source["traits"].get("called")
             },
@@ -170,7 +174,17 @@ class Rig:
         )
         for copy in copies:
             self.statuses[copy.episode] = sender.begin(copy, (orders or {}).get(copy.episode))
+            self.variants[copy.episode] = sender.latest_variants
+        self._sender = sender
         return sender
+
+    def _usual(self, renaming: Renaming, source: str) -> dict[int, int] | None:
+        return usual_statuses(renaming, source, self.usual_statuses) if self.usual_statuses else None
+
+    def cut_short(self) -> None:
+        """End the last episodes with the steps that they have. No call may be under way."""
+        if self._sender is not None:
+            self._sender.cut_short()
 
     def _send(self, renaming: Renaming, copies: Sequence[Copy], sender: Sender, limits: Limits) -> None:
         def remaining() -> str:

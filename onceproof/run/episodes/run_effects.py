@@ -11,13 +11,15 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects, untouched
+from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects, unfinished, untouched
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.copy_table import CopyTable
+from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.evidence import Measurement
+from onceproof.harness.episodes.match import Matcher
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
-from onceproof.harness.episodes.reading import EffectReader
+from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.secrecy import Secrecy
 from onceproof.harness.episodes.standard import Moments, Standard
@@ -74,6 +76,7 @@ class RunEffects:
         self._backdrop = Backdrop([])
         self._reader: EffectReader | None = None
         self._measurement: Measurement | None = None
+        self._last_read: tuple[int, Look, Effects] | None = None
         self.standard: Standard | None = None
         self.own_copies: list[Copy] = []
 
@@ -101,12 +104,38 @@ class RunEffects:
             episodes=episodes,
             is_late=is_late,
         )
+        self._last_read = None
         self._reader, self.standard = self._measurement.derive(self._promises)
         return self.standard
 
     def outcome(self, look: Look, unprocessed: Collection[int] = ()) -> Outcome:
         """Return how the episodes differ from the standard in a look, with or without the backdrop, after the load."""
         return self._outcome(*self._compare(look, self.own_copies, self._load()), unprocessed)
+
+    def are_as_usual(self, sent: Sequence[Copy], look: Look) -> bool:
+        """Return whether some of the `own_copies` have one of their allowed ends in a look."""
+        assert self.standard is not None and self._reader is not None
+        effects = self._read(look, max(copy.episode for copy in sent) + 1)
+        matcher = Matcher(self.standard, self._promises, effects.tables)
+        matches = (matcher.match(copy, effects.of(copy.episode)) for copy in sent)
+        return all(difference.is_allowed for match in matches for difference in match.differences)
+
+    def of_episode(self, episode: int, look: Look) -> Sequence[Effect]:
+        """Return the effects of the latest episode in a look."""
+        return self._read(look, episode + 1).of(episode)
+
+    def _read(self, look: Look, episodes: int) -> Effects:
+        """A wait asks about the same look again and again."""
+        assert self._reader is not None
+        if self._last_read is None or self._last_read[:2] != (episodes, look):
+            self._last_read = episodes, look, self._reader.read(look, episodes)
+        return self._last_read[2]
+
+    @property
+    def bursts_differ(self) -> bool:
+        """Whether steps that come together have had other effects than the same steps one at a time."""
+        assert self.standard is not None and self._measurement is not None
+        return self.standard.depends_on_batches or bool(self._measurement.moments.again)
 
     def outcome_so_far(self, *, is_resting: bool = False) -> tuple[list[Copy], Outcome]:
         """Return the episodes that have ended and how they differ. Raises HarnessError.
@@ -170,8 +199,9 @@ class RunEffects:
         return Counter(sources[number // STRIDE].name for copy in self.copies() for number in copy.numbers)
 
     def steady_inputs(self) -> int:
-        """Return how many inputs the generator has sent at its steady pace, without the unacknowledged ones."""
-        return sum(copy.length - bool(copy.ending) for copy in self._load() if copy.mode != "bulk")
+        """Return how many inputs the generator or the sweep has sent one by one, without the unacknowledged ones."""
+        sent = self.copies() if self._context.plan.sweeps else self._load()
+        return sum(copy.length - bool(copy.ending) for copy in sent if copy.mode != "bulk")
 
     def new_spool(self, output: str) -> Spool:
         """Return where the records of a topic are kept. A mirror needs them with the types that they were read with."""
@@ -209,7 +239,7 @@ class RunEffects:
         episodes = self._episodes(own, load) + under_way
         if not self._is_large(look):
             sent = [*own, *load]
-            effects = self._reader.read(self._backdrop.remove(look), episodes)
+            effects = self._read(self._backdrop.remove(look), episodes)
             return sent, suspects.compare(self.standard, copy_table.lengths(sent), effects)
         self._scratch.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(prefix="look-", dir=self._scratch) as scratch:
@@ -233,12 +263,14 @@ class RunEffects:
 
     def _outcome(self, sent: list[Copy], compared: Comparison, unprocessed: Collection[int] = ()) -> Outcome:
         assert self.standard is not None
-        return outcome.of_run(
+        events = self._context.history.events()
+        found = outcome.of_run(
             self.standard,
             self._promises,
             sent,
             compared.effects,
             suspects=compared.suspects,
             unprocessed=unprocessed,
-            odd_records=sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent)),
+            odd_records=sum(len(event.places) for event in events.of(OddRecordsSent)),
         )
+        return unfinished.decided(found, events, self._promises)

@@ -1,0 +1,77 @@
+"""The events of the sweep, which puts a fault at each operation of a sample."""
+
+from typing import ClassVar
+
+from pydantic import BaseModel, ConfigDict, Field
+
+from onceproof.harness.record.events.base import FaultEvent
+
+
+class SeenOperation(BaseModel):
+    """An operation of a `worker`, which is null if that is not known. `server` is empty for Kafka and for the caller.
+
+    `action` is what a fault has done with it, in the words of the request proxy. It is empty if it has passed.
+    """
+
+    model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
+    at: float
+    worker: int | None
+    server: str
+    label: str
+    is_write: bool
+    action: str = ""
+
+
+class Moment(BaseModel):
+    """Something that a trial has done to an instance, such as `worker-0 is killed`."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
+    at: float
+    says: str
+
+
+class TrialEnded(FaultEvent):
+    """The sweep has sent some `episodes` alone, with the faults of a `trial` at one step, and they have come to rest.
+
+    `sample` names that step, and `ids` has the renamed values that it had. `usual` lists its writes without a fault.
+    `operations` are those that it has had now, and `hits` says when each fault struck. `missed` says why one did not.
+    `totals` are the outputs whose shared totals have moved otherwise than the episodes explain. It `differs` if
+    these or the episodes did so at that time, or the program has not recovered. It `is_as_killed` if the effects of the
+    episode have not changed between the last kill and the end of the step.
+    """
+
+    kind: ClassVar = "trial-ended"
+    trial: str
+    episodes: list[int]
+    sample: str
+    ids: dict[str, str]
+    usual: list[str]
+    operations: list[SeenOperation]
+    hits: list[float]
+    moments: list[Moment] = Field(default_factory=list)
+    missed: str = ""
+    differs: bool = False
+    is_as_killed: bool = False
+    totals: list[str] = Field(default_factory=list)
+
+
+class CalmEpisodesEnded(FaultEvent):
+    """The sweep has sent some `episodes` without a fault. `totals` is as in `trial-ended`."""
+
+    kind: ClassVar = "calm-episodes-ended"
+    episodes: list[int]
+    totals: list[str] = Field(default_factory=list)
+
+
+class SweepEnded(FaultEvent):
+    """The sweep has `tried` these trials. `untried` has the reason for each of its other ones.
+
+    `limits` says in sentences which operations it could not tell apart. `swept` has the server of each output at whose
+    writes all trials were tried.
+    """
+
+    kind: ClassVar = "sweep-ended"
+    tried: list[str]
+    untried: dict[str, str]
+    limits: list[str]
+    swept: dict[str, str]

@@ -1,0 +1,179 @@
+"""Send single episodes step by step, and wait until the program has done all that it will do for them.
+
+While a trap is set, only the operations and the lag are watched. A look may call the program, and so spring the trap.
+"""
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from decimal import Decimal
+from itertools import count
+
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.effect import Effect
+from onceproof.harness.episodes.fields import list_fields
+from onceproof.harness.episodes.outcome import Outcome
+from onceproof.harness.episodes.shared import Total
+from onceproof.harness.episodes.standard import Standard
+from onceproof.run.episodes.conduct import EpisodeConduct
+from onceproof.run.episodes.rig import Look
+from onceproof.run.sweep.operations import Operations
+
+GLANCE_S = 0.04
+_EVERY_S = 0.02
+_LOOK_EVERY_S = 0.1
+
+
+@dataclass(frozen=True)
+class Sending:
+    """Episodes that have begun. `send` sends their steps up to a number."""
+
+    copies: Sequence[Copy]
+    send: Callable[[int], None]
+
+
+class Bench:
+    """That of a run whose standard is measured. `patience_s` is how long the program may stay behind its inputs.
+
+    `check` raises if the run must end. `outcome` is that of all episodes when the last of them had come to rest.
+    """
+
+    def __init__(
+        self,
+        episodes: EpisodeConduct,
+        operations: Operations,
+        *,
+        patience_s: Callable[[], float],
+        check: Callable[[], None],
+    ) -> None:
+        assert episodes.effects.standard is not None
+        self._episodes = episodes
+        self._operations = operations
+        self._patience_s = patience_s
+        self._check = check
+        self._numbers = count(episodes.first_episode)
+        self._errors: dict[Total, Decimal] = {}
+        self.standard: Standard = episodes.effects.standard
+        self.rig = episodes.own_rig()
+        self.outcome = Outcome(damages=(), shared=(), allowed={})
+
+    def new_copy(self, length: int) -> Copy:
+        """Return an episode with a new number."""
+        self._episodes.first_episode = 1 + (number := next(self._numbers))
+        return Copy(episode=number, length=length, mode="burst")
+
+    def begin(self, step: int, episodes: int = 1) -> Sending:
+        """Begin episodes that end with a step if they may, so that no later one hides what has become of it."""
+        length = step + 1 if self.standard.allows_short_episodes else self.standard.steps
+        copies = [self.new_copy(length) for _ in range(episodes)]
+        send = self.rig.begin(self._episodes.renaming, copies)
+        return Sending(copies, lambda steps: send({copy.episode: steps for copy in copies}))
+
+    def advance(self, sending: Sending, first: int, last: int) -> bool:
+        """Send the steps after the first ones up to a number, and return whether the episodes then have their effects.
+
+        If bursts have other effects than single steps, each step is awaited.
+        """
+        stops = range(first + 1, last + 1) if self._episodes.effects.bursts_differ else [last] * (last > first)
+        has_effects = True
+        for steps in stops:
+            sending.send(steps)
+            has_effects = self.await_effects(sending, steps, lambda: GLANCE_S, needs_commits=False)
+        return has_effects
+
+    def await_effects(self, sending: Sending, steps: int, gap_s: Callable[[], float], *, needs_commits: bool) -> bool:
+        """Wait until the episodes have the effects of so many steps, and no operation has come for `gap_s`.
+
+        Return False if the program has come to rest without that. Raises DeadlineError if it stays behind or busy.
+        """
+        began = behind_at = time.monotonic()
+        looked_at = 0.0
+        has_effects = False
+
+        def remaining() -> str:
+            nonlocal behind_at, looked_at, has_effects
+            quiet_s = time.monotonic() - max(began, self._operations.busy_at)
+            is_restless = time.monotonic() - behind_at > self._restless_s
+            is_due = time.monotonic() - looked_at > _LOOK_EVERY_S
+            if not (is_restless or quiet_s >= gap_s()) or not is_due:
+                return "it is still at work"
+            if is_behind := (needs_commits or bool(looked_at)) and self._episodes.is_behind():
+                behind_at = time.monotonic()
+            if is_behind and needs_commits:
+                return "it has not committed its inputs"
+            has_effects = self.has_effects(sending.copies, steps, self._look())
+            looked_at = time.monotonic()
+            is_at_rest = is_restless or min(quiet_s, looked_at - behind_at) >= self._episodes.quiet_s
+            return "" if has_effects or is_at_rest else "the episode lacks its effects"
+
+        self._until("the effects of a single episode", remaining)
+        return has_effects
+
+    def await_commits(self) -> None:
+        """Wait until the program has no lag. Raises DeadlineError."""
+        self._until("a lag of 0", lambda: "it has not committed its inputs" if self._episodes.is_behind() else "")
+
+    def is_at_rest(self, since: float, quiet_s: float) -> bool:
+        """Return whether the program has no lag, and has sent no operation for so long since a moment."""
+        return time.monotonic() - max(since, self._operations.busy_at) > quiet_s and not self._episodes.is_behind()
+
+    def has_effects(self, copies: Sequence[Copy], steps: int, look: Look) -> bool:
+        """Return whether some episodes have the effects of so many steps in a look."""
+        so_far = [copy if len(copy.numbers) >= copy.length else replace(copy, length=steps) for copy in copies]
+        return self._episodes.effects.are_as_usual(so_far, look)
+
+    @property
+    def asks_if_finished(self) -> bool:
+        """Whether the effects at a kill may decide anything (`unfinished`), and can be seen without the program."""
+        return self._episodes.promises.always_finishes and not self.standard.reads
+
+    def effects_of(self, copy: Copy) -> Sequence[Effect]:
+        """Return what an episode has now."""
+        return self._episodes.effects.of_episode(copy.episode, self._look())
+
+    def is_call(self, step: int) -> bool:
+        """Return whether a step is a request or SQL, and no record."""
+        return self._episodes.renaming.steps[step].call is not None
+
+    def ids_of(self, copy: Copy, step: int) -> dict[str, str]:
+        """Return the renamed values that a step of an episode has had."""
+        renaming = self._episodes.renaming
+        sample = renaming.steps[step]
+        fields = list_fields(renaming.copy(sample, copy.episode, self.rig.variants[copy.episode]))
+        return {path: str(value) for path, value in fields if (sample.source, path) in renaming.fields}
+
+    def conclude(self) -> list[str]:
+        """Compare all episodes, none of which is under way. Return the outputs whose totals have gone wrong by them.
+
+        A total that is late gets the quiet time.
+        """
+        began = time.monotonic()
+        errors: dict[Total, Decimal] = {}
+
+        def remaining() -> str:
+            nonlocal errors
+            self.outcome = self._episodes.effects.outcome(self._look())
+            errors = {total.total: total.actual - total.expected for total in self.outcome.shared}
+            is_late = errors != self._errors and time.monotonic() - began < self._episodes.quiet_s
+            return "a total differs" if is_late else ""
+
+        self._until("the totals", remaining)
+        moved = {total.effect.output for total, _ in errors.items() - self._errors.items()}
+        self._errors = errors
+        return sorted(moved)
+
+    def _look(self) -> Look:
+        """What our own reads make the program do is no sign of its work."""
+        return self._operations.unrecorded(self._episodes.look) if self.standard.reads else self._episodes.look()
+
+    @property
+    def _restless_s(self) -> float:
+        """After so long without a lag, operations are taken for those of a timer."""
+        return 3 * self._episodes.quiet_s + 5
+
+    def _until(self, what: str, remaining: Callable[[], str]) -> None:
+        def deadline_s() -> float:
+            return self._patience_s() + self._restless_s
+
+        until_none(what, remaining, deadline_s=deadline_s, every_s=_EVERY_S, abort=self._check)

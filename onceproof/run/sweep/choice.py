@@ -1,0 +1,140 @@
+"""The trials of a sweep, with the likeliest first.
+
+Two kills are equal if the same writes have taken effect before them. So a kill comes only before a write, and after
+the last one; and after a first fault, only where the writes so far are a set that no other kill has met.
+"""
+
+import heapq
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import count
+
+from onceproof.harness.context.operations.kafka import OFFSET_COMMIT
+from onceproof.harness.context.operations.operation import Operation, Recorded
+from onceproof.harness.context.operations.trap import AT_RESPONSE
+from onceproof.harness.model.plans.trials import Kind, Strike, Trial
+from onceproof.run.sweep.kinds import SampleKind
+from onceproof.run.sweep.operations import can_be_refused, target_of
+
+_Written = frozenset[tuple[str, Operation]]
+_RANKS: dict[Kind, int] = {
+    "kill-before": 0,
+    "kill-after": 0,
+    "lose-response": 1,
+    "refuse": 2,
+    "take-over": 4,
+    "lose-request": 6,
+    "terminate": 7,
+}
+_RANK_OF_SECOND_FAULTS = 3
+_RANK_OF_READS = 5
+_RANK_OF_BATCHES = 8
+_LATER_ON_KAFKA = 5  # its clients retry by themselves, so a program hardly notices
+_TAKING_EFFECT = (None, "hold", *AT_RESPONSE)
+_WITH_SECOND_FAULT: tuple[Kind, ...] = ("kill-before", "kill-after", "lose-response", "lose-request", "refuse")
+
+
+class Choice:
+    """The trials that are still to be tried. Iteration yields those that are added meanwhile too."""
+
+    def __init__(self) -> None:
+        self._waiting: list[tuple[int, int, Trial]] = []
+        self._numbers = count()
+        self._known: set[Trial] = set()
+        self._killed_after: dict[int, set[_Written]] = {}
+
+    def __len__(self) -> int:
+        return len(self._waiting)
+
+    def __iter__(self) -> Iterator[Trial]:
+        while self._waiting:
+            yield heapq.heappop(self._waiting)[-1]
+
+    def add(self, trial: Trial, rank: int = 0) -> None:
+        """Add a trial, unless it is known. Those of a lower rank come first."""
+        if trial not in self._known:
+            self._known.add(trial)
+            heapq.heappush(self._waiting, (rank, next(self._numbers), trial))
+
+    def add_single_faults(self, kind: SampleKind, *, can_take_over: Sequence[bool]) -> None:
+        """Add those of a kind of sample. `can_take_over` says for each of its operations whether that is possible."""
+        operations = [recorded for recorded in kind.operations if recorded.server or recorded.worker is not None]
+        possible = dict(zip(kind.operations, can_take_over, strict=True))
+        numbers = dict(zip(operations, _occurrences(operations), strict=True))
+
+        def add(fault: Kind, recorded: Recorded, rank: int | None = None) -> None:
+            strike = Strike(fault, target_of(recorded), numbers[recorded])
+            is_unlikely = not recorded.server and fault in ("lose-request", "refuse", "take-over")
+            self.add(Trial(kind.step, (strike,)), (rank or _RANKS[fault]) + _LATER_ON_KAFKA * is_unlikely)
+
+        for index, recorded in enumerate(operations):
+            if not recorded.operation.is_write:
+                add("refuse" if can_be_refused(recorded) else "lose-request", recorded, _RANK_OF_READS)
+                continue
+            faults: list[Kind] = ["kill-before", "lose-response", "lose-request", "terminate"]
+            for fault in [*faults, "refuse"] if can_be_refused(recorded) else faults:
+                add(fault, recorded)
+            if possible[first := _first_of_transaction(operations[: index + 1])]:
+                add("take-over", first)
+        if kind.writes:
+            add("kill-after", kind.writes[-1])
+        self.know(kind)
+
+    def know(self, kind: SampleKind) -> None:
+        """Take the kills at the usual writes of a kind for tried."""
+        lengths = range(len(kind.writes) + 1)
+        self._killed_after[kind.step] = {_written(kind.writes[:length]) for length in lengths}
+
+    def add_second_faults(self, trial: Trial, operations: Sequence[Recorded], hit_at: float) -> None:
+        """Add a kill at each write after the only fault of a trial, unless it equals another kill."""
+        [first, *others] = trial.strikes
+        if others or trial.in_batch or first.kind not in _WITH_SECOND_FAULT:
+            return
+        killed_after = self._killed_after[trial.step]
+        later = [recorded for recorded in operations if recorded.at > hit_at]
+        earlier = [recorded for recorded in operations if recorded.at <= hit_at]
+        for index, (recorded, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
+            written = _written([*earlier, *later[:index]])
+            if recorded.operation.is_write and written not in killed_after:
+                killed_after.add(written)
+                second = Strike("kill-before", target_of(recorded), nth)
+                self.add(Trial(trial.step, (first, second)), _RANK_OF_SECOND_FAULTS)
+
+    def add_batch(self, kind: SampleKind, operations: Sequence[Recorded], episodes: int) -> None:
+        """Add faults amid a batch with these operations, if some write serves several of its episodes."""
+        writes = [recorded for recorded in operations if recorded.operation.is_write]
+        in_batch = Counter(map(target_of, writes))
+        alone = Counter(map(target_of, kind.writes))
+        if all(in_batch[target] >= episodes * times for target, times in alone.items()):
+            return
+        for target, recorded in {target_of(recorded): recorded for recorded in writes}.items():
+            nth = alone[target] + 1 if in_batch[target] >= episodes * alone[target] else 1
+            faults: list[Kind] = ["kill-before", "lose-response"] if recorded.server else ["kill-before"]
+            for fault in faults:
+                self.add(Trial(kind.step, (Strike(fault, target, nth),), in_batch=True), _RANK_OF_BATCHES)
+
+
+def _occurrences(operations: Sequence[Recorded]) -> Iterator[int]:
+    """Yield how often the target of each operation has come by then."""
+    seen = Counter[str]()
+    for target in map(target_of, operations):
+        seen[target] += 1
+        yield seen[target]
+
+
+def _first_of_transaction(until_write: Sequence[Recorded]) -> Recorded:
+    """A successor would only wait for the locks of an open transaction, so it must come before the first of them."""
+    *earlier, write = until_write
+    first = write
+    for recorded in reversed([other for other in earlier if other.server == write.server]):
+        if recorded.operation.is_write:
+            break
+        if recorded.operation.is_uncommitted:
+            first = recorded
+    return first if write.server else write
+
+
+def _written(operations: Sequence[Recorded]) -> _Written:
+    """Return the writes that have taken effect. An offset commit races with a relay, and so is left out."""
+    writes = (recorded for recorded in operations if recorded.operation.is_write and recorded.action in _TAKING_EFFECT)
+    return frozenset((write.server, write.operation) for write in writes if OFFSET_COMMIT not in write.operation.label)

@@ -1,0 +1,81 @@
+"""Samples that cause the same operations are of one kind, and the sweep tries one sample of each kind."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.context.operations.operation import Recorded
+from onceproof.harness.episodes.fields import list_fields
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.standard import Standard
+
+_NAME_MAX = 40
+
+
+@dataclass(frozen=True, kw_only=True)
+class SampleKind:
+    """The `operations` of the sample at `step`, which stands for its kind."""
+
+    step: int
+    name: str
+    operations: Sequence[Recorded]
+
+    @property
+    def writes(self) -> list[Recorded]:
+        """The operations that can have a lasting effect."""
+        return [recorded for recorded in self.operations if recorded.operation.is_write]
+
+
+def kinds_of(
+    renaming: Renaming, of_steps: Sequence[Sequence[Recorded]], standard: Standard, promises: Promises
+) -> list[SampleKind]:
+    """Return the kinds of the recorded samples in their order. A request that only reads is of none."""
+
+    def likeness(step: int) -> tuple[object, ...]:
+        sample = renaming.steps[step]
+        operations = frozenset((recorded.server, recorded.operation) for recorded in of_steps[step])
+        return sample.source, sample.call and sample.call.name, operations
+
+    def visibility(step: int) -> tuple[bool, bool, int]:
+        """Damage shows best where the episode's end still has what the step has written."""
+        written = standard.written_by(step, promises)
+        stays = standard.allows_short_episodes or written <= Counter(standard.beginnings[-1])
+        return bool(standard.changes_by(step, promises)), stays, step
+
+    steps = (step for step in range(len(of_steps)) if step not in standard.reading_steps)
+    groups = list(grouped((likeness(step), step) for step in steps).values())
+    chosen = [max(alike, key=visibility) for alike in groups]
+    return [
+        SampleKind(step=step, name=_name(renaming, step, alike), operations=of_steps[step])
+        for step, alike in zip(chosen, groups, strict=True)
+    ]
+
+
+def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
+    """Return the route of a request, or a word that only the samples of this kind have in a field."""
+    sample = renaming.steps[step]
+    if sample.call is not None:
+        return sample.call.name
+    others = set(range(len(renaming.steps))).difference(alike)
+    telling = set.intersection(*(_words(renaming, [index]) for index in alike)) - _words(renaming, others)
+    fields_of_others = [{path for path, _ in _words(renaming, [index])} for index in others]
+    in_order = (field for field in list_fields(sample.record) if isinstance(field[1], str) and field in telling)
+    named = (word for path, word in in_order if others and all(path in paths for paths in fields_of_others))
+    return next(named, f"sample {step + 1}")
+
+
+def _words(renaming: Renaming, steps: Iterable[int]) -> set[tuple[str, str]]:
+    samples = (renaming.steps[step] for step in steps)
+    return {
+        (path, value)
+        for sample in samples
+        for path, value in list_fields(sample.record)
+        if isinstance(value, str) and _is_word(value) and (sample.source, path) not in renaming.fields
+    }
+
+
+def _is_word(text: str) -> bool:
+    """A text with digits may be a secret or an id."""
+    return 0 < len(text) <= _NAME_MAX and all(letter.isalpha() or letter in "._-" for letter in text)

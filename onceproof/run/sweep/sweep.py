@@ -1,0 +1,302 @@
+"""Try the trials of a sweep until one has left damage that lasts, or its time is up.
+
+The sweep gives no verdict. When an episode differs, it gathers what the verdict will need: repeats of that trial,
+episodes without a fault, and the wait for late effects. If the difference goes away or stays open, it goes on.
+"""
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+
+from onceproof.harness.base.errors import DeadlineError, WorkloadError
+from onceproof.harness.base.text import counted
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.operations.operation import Recorded
+from onceproof.harness.context.recovery import RecoveryWatch
+from onceproof.harness.episodes import recurrence, unfinished, words
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.model.plans import trials
+from onceproof.harness.model.plans.plan import PlannedFault
+from onceproof.harness.model.plans.trials import Trial
+from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.record.campaign import OUT_OF_TIME
+from onceproof.harness.record.events import CalmEpisodesEnded, SeenOperation, Stalled, SweepEnded, TrialEnded
+from onceproof.run.episodes.conduct import EpisodeConduct
+from onceproof.run.episodes.recording import NONE_RECORDED, Recording
+from onceproof.run.sweep import reach
+from onceproof.run.sweep.attempt import BATCH_EPISODES, Attempt, DiffersWithoutFault, Tools
+from onceproof.run.sweep.bench import Bench
+from onceproof.run.sweep.choice import Choice
+from onceproof.run.sweep.crew import Crew
+from onceproof.run.sweep.kinds import SampleKind, kinds_of
+from onceproof.run.sweep.operations import Operations, target_of
+
+_MARGIN_S = 30.0
+_RECORDING_S = 90.0
+_COMMIT_S_MAX = 10.0  # a program that commits less often would spend the whole budget on waiting
+_SLOW_TRIAL_S = 5.0
+_OPERATIONS_MAX = 200  # of one trial in the history
+_NOT_SENT = "the program did not send that operation this time"
+_AnyDifference = Difference | SharedDifference
+
+
+class Sweep:
+    """That of a run whose standard has just been measured. `say` prints a line."""
+
+    def __init__(
+        self, context: FaultContext, episodes: EpisodeConduct, operations: Operations, say: Callable[[str], None]
+    ) -> None:
+        self._context = context
+        self._episodes = episodes
+        self._operations = operations
+        self._say = say
+        self._choice = Choice()
+        self._recorded = NONE_RECORDED
+        self._kinds: dict[int, SampleKind] = {}
+        self._tried: list[str] = []
+        self._untried: dict[str, str] = {}
+        self._examined: set[tuple[str, str]] = set()  # the output and class of differences that ended no sweep
+        self._calm = 0
+        self._trial_s = 0.0
+
+    def __call__(self, fault: PlannedFault[FaultSpec], *, budget_s: float, only: str, rest: Sequence[str]) -> None:
+        """Execute the fault `sweep` with these keys."""
+        watch = RecoveryWatch(self._context, fault, margin_s=_MARGIN_S)
+        self._tools = tools = self._new_tools(fault.id, watch)
+        hung = ""
+        with watch.following(), closing(self._operations):
+            try:
+                why_ended = self._prepare([only] if only else rest) or self._try_all(budget_s, is_whole=not only)
+            except DiffersWithoutFault:
+                why_ended = "an episode has differed without a fault"
+            except WorkloadError:
+                why_ended = "the program has failed"
+            except DeadlineError as error:
+                self._context.check_aborted()
+                why_ended = "the program has hung"
+                hung = f"{self._context.standstill(error)}: {error}; {self._context.workers.whereabouts()}"
+                self._context.note(Stalled.of(error, hung))
+        tools.bench.rig.write_ledger()
+        self._end(fault.id, why_ended, is_whole=not only)
+        missing = f"its trial was not tried: {self._untried.get(only, why_ended)}" if only and not self._tried else None
+        watch.fired()
+        watch.record("the sweep", missing=missing, hung=hung, recovered=False)
+        if self._context.plan.has_load:
+            tools.crew.start_spares()
+
+    def _new_tools(self, fault: str, watch: RecoveryWatch) -> Tools:
+        def check() -> None:
+            self._context.check_aborted()
+            self._episodes.check()
+
+        return Tools(
+            fault=fault,
+            bench=Bench(self._episodes, self._operations, patience_s=lambda: watch.patience_s, check=check),
+            crew=Crew(self._context, self._operations, check),
+            operations=self._operations,
+            quiet_s=self._episodes.quiet_s,
+            patience_s=lambda: watch.patience_s,
+            check=check,
+        )
+
+    def _prepare(self, named: Sequence[str]) -> str:
+        """Record the operations and choose the trials, unless some are `named`. Return why there can be none."""
+        bench = self._tools.bench
+        tracker = self._context.workers.tracker
+        if tracker and tracker.profile.usual_interval_s > _COMMIT_S_MAX:
+            return f"the program commits only every {tracker.profile.usual_interval_s:.0f} s"
+        self._tools.crew.stop_spares(self._tools.patience_s)
+        self._record()
+        renaming = self._episodes.renaming
+        for kind in kinds_of(renaming, self._recorded.of_steps, bench.standard, self._episodes.promises):
+            self._kinds[kind.step] = kind
+        if named:
+            return self._choose(list(map(trials.parse, named)))
+        for kind in self._kinds.values():
+            self._choice.add_single_faults(kind, can_take_over=list(map(self._can_take_over, kind.operations)))
+        if busiest := max(self._batched_kinds(), key=lambda kind: len(kind.writes), default=None):
+            calm = Attempt(self._tools, busiest, Trial(busiest.step, (), in_batch=True))
+            calm.execute()
+            self._conclude_calm([copy.episode for copy in calm.sending.copies])
+            self._choice.add_batch(busiest, calm.operations, BATCH_EPISODES)
+        return ""
+
+    def _record(self) -> None:
+        bench = self._tools.bench
+        copy = bench.new_copy(bench.standard.steps)
+        self._say("sending one more copy of the samples, to record its operations")
+        recording = Recording(
+            bench.rig,
+            self._episodes.renaming,
+            copy,
+            take_new=self._operations.take_new,
+            has_effects=lambda steps, look: bench.has_effects([copy], steps, look),
+            settle_s=self._episodes.quiet_s,
+        )
+        self._recorded = recording.record(self._episodes.is_behind, _RECORDING_S, finishes=True)
+        self._operations.ignore(self._recorded.idle, commits=self._recorded.lacks_commits)
+        self._conclude_calm([copy.episode])
+        if bench.outcome.differences:
+            raise DiffersWithoutFault
+
+    def _choose(self, named: Sequence[Trial]) -> str:
+        of_steps = self._recorded.of_steps
+        for trial in named:
+            if trial.step >= len(of_steps):
+                return f"there is no sample {trial.step + 1} with recorded operations"
+            unnamed = SampleKind(step=trial.step, name=f"sample {trial.step + 1}", operations=of_steps[trial.step])
+            self._choice.know(self._kinds.setdefault(trial.step, unnamed))
+            self._choice.add(trial)
+        return ""
+
+    def _batched_kinds(self) -> Iterator[SampleKind]:
+        return (kind for kind in self._kinds.values() if kind.writes and not self._tools.bench.is_call(kind.step))
+
+    def _can_take_over(self, recorded: Recorded) -> bool:
+        return self._tools.crew.successor_of(recorded.worker) is not None
+
+    def _try_all(self, budget_s: float, *, is_whole: bool) -> str:
+        """Return why the sweep has ended before its last trial; empty if it has not."""
+        deadline = time.monotonic() + budget_s
+        for trial in self._choice:
+            if time.monotonic() > deadline:
+                self._untried[trial.name] = OUT_OF_TIME
+                return OUT_OF_TIME
+            attempt, ended = self._attempt(trial)
+            if ended.missed:
+                self._untried[trial.name] = ended.missed
+            else:
+                self._tried.append(trial.name)
+            if attempt.hits and is_whole and not ended.differs:
+                self._choice.add_second_faults(trial, attempt.operations, attempt.hits[0].at)
+            result = "not reached" if ended.missed else "as usual"
+            number = len(self._tried) + len(self._untried)
+            total = number + len(self._choice)
+            self._say(f"trial {number} of {total}, {trial.name}: {'it differs' if ended.differs else result}")
+            if ended.differs and self._lasts(trial, ended):
+                return "an earlier trial has damaged its episode"
+        return ""
+
+    def _attempt(self, trial: Trial) -> tuple[Attempt, TrialEnded]:
+        """A trial after which the program fails or hangs is recorded too."""
+        began = time.monotonic()
+        attempt = Attempt(self._tools, self._kinds[trial.step], trial)
+        totals: list[str] = []
+        try:
+            attempt.execute()
+            totals = self._tools.bench.conclude()
+        except (DeadlineError, WorkloadError):
+            self._tools.bench.rig.cut_short()
+            self._untried[trial.name] = "the program has not recovered from it"
+            self._say(f"the program has not recovered from the trial {trial.name}")
+            self._context.note(self._event(trial, attempt, totals, differs=True))
+            raise
+        self._trial_s = time.monotonic() - began
+        damaged = {copy.episode for copy, _ in self._tools.bench.outcome.damages}
+        differs = bool(totals) or any(copy.episode in damaged for copy in attempt.sending.copies)
+        return attempt, self._context.note(self._event(trial, attempt, totals, differs=differs))
+
+    def _event(self, trial: Trial, attempt: Attempt, totals: list[str], *, differs: bool) -> TrialEnded:
+        kind = self._kinds[trial.step]
+        copies = attempt.sending.copies
+        return TrialEnded(
+            fault=self._tools.fault,
+            trial=trial.name,
+            episodes=[copy.episode for copy in copies],
+            sample=kind.name,
+            ids=self._tools.bench.ids_of(copies[0], trial.step),
+            usual=list(map(target_of, kind.writes)),
+            operations=list(map(_seen, attempt.operations[:_OPERATIONS_MAX])),
+            hits=[hit.at for hit in attempt.hits],
+            moments=self._tools.crew.moments.copy(),
+            missed=_NOT_SENT if len(attempt.hits) < len(trial.strikes) else "",
+            totals=totals,
+            differs=differs,
+            is_as_killed=attempt.is_as_killed,
+        )
+
+    def _differences_of(self, ended: TrialEnded) -> list[_AnyDifference]:
+        outcome = self._tools.bench.outcome
+        own = (difference for copy, difference in outcome.damages if copy.episode in ended.episodes)
+        return [*own, *(total for total in outcome.shared if total.output in ended.totals)]
+
+    def _lasts(self, trial: Trial, ended: TrialEnded) -> bool:
+        """Gather the evidence about the differences of a trial, and return whether one of them will be a finding."""
+        if self._episodes.promises.always_finishes:
+            self._ask_if_finished(trial, ended)
+        differences = list(filter(_may_become_sure, self._differences_of(ended)))
+        kinds = {(difference.output, difference.cls) for difference in differences}
+        if not kinds - self._examined:
+            return False
+        self._examined |= kinds
+        repeats = 2 if self._trial_s > _SLOW_TRIAL_S + self._tools.quiet_s else 3
+        calm_needed = recurrence.calm_episodes_needed(repeats)
+        if not any(map(_is_sure, differences)):  # later episodes may pass it
+            self._send_calm(calm_needed)
+        if not (sure := list(filter(_is_sure, self._differences_of(ended)))):
+            return False
+        self._say(f"it has {words.example(sure[0])}")
+        if not (self._episodes.promises.independent or all(difference.is_repeat for difference in sure)):
+            self._say(f"repeating that trial {repeats} times, beside episodes without a fault")
+            for _ in range(repeats):
+                self._attempt(trial)
+            self._send_calm(calm_needed, at_least=2 * self._episodes.partitions)
+        self._episodes.last_wait.rest(stops_early=True, reads_outputs=self._episodes.promises.may_compensate)
+        self._tools.bench.conclude()
+        return any(map(_is_sure, self._tools.bench.outcome.differences))
+
+    def _ask_if_finished(self, trial: Trial, ended: TrialEnded) -> None:
+        """Add what `unfinished` needs to decide another ending."""
+        twin = unfinished.twin_of(trial)
+        if twin and not any(map(_is_sure, self._differences_of(ended))):
+            self._attempt(twin)
+        self._tools.bench.conclude()
+
+    def _send_calm(self, needed: int, at_least: int = 0) -> None:
+        """Send whole episodes side by side, so that the run has had so many without a fault."""
+        bench = self._tools.bench
+        steps = bench.standard.steps
+        sending = bench.begin(steps - 1, max(needed - self._calm, at_least, 1))
+        bench.advance(sending, 0, steps)
+        self._conclude_calm([copy.episode for copy in sending.copies])
+
+    def _conclude_calm(self, episodes: Sequence[int]) -> None:
+        totals = self._tools.bench.conclude()
+        self._calm += len(episodes)
+        self._context.note(CalmEpisodesEnded(fault=self._tools.fault, episodes=list(episodes), totals=totals))
+
+    def _end(self, fault: str, why_ended: str, *, is_whole: bool) -> None:
+        self._untried |= {trial.name: why_ended for trial in self._choice}
+        scenario = self._context.plan.scenario
+        kinds = list(self._kinds.values())
+        limits = [f"the sweep has tried nothing, since {why_ended}"] if why_ended and not self._untried else []
+        if is_whole and kinds:
+            limits = list(reach.limits(scenario, self._recorded, kinds, self._episodes.outputs_reached))
+        swept = reach.swept_outputs(scenario, kinds, self._untried) if is_whole else {}
+        self._context.note(
+            SweepEnded(fault=fault, tried=self._tried, untried=self._untried, limits=limits, swept=swept)
+        )
+        self._say(
+            f"the sweep has tried {len(self._tried)} of {counted(len(self._tried) + len(self._untried), 'trial')}"
+        )
+
+
+def _is_sure(difference: _AnyDifference) -> bool:
+    """The control run decides a repeat that asks for a history."""
+    return not difference.doubts or bool(difference.is_repeat and difference.histories)
+
+
+def _may_become_sure(difference: _AnyDifference) -> bool:
+    return difference.doubts == {"may-come"} or _is_sure(difference)
+
+
+def _seen(recorded: Recorded) -> SeenOperation:
+    return SeenOperation(
+        at=recorded.at,
+        worker=recorded.worker,
+        server=recorded.server,
+        label=recorded.operation.label,
+        is_write=recorded.operation.is_write,
+        action=recorded.action or "",
+    )
