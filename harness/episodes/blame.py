@@ -4,6 +4,7 @@ Episodes may influence each other, as when they use up a stock. So a fault is bl
 
 - The description says that episodes are `independent`.
 - The difference is exactly what repeated steps give, and the standard's own episodes have none on that output.
+- The damage has come again with each repeat of a trial of the sweep (`recurrence`).
 - A control run without faults has the same standard and no difference on that output.
 - There is no control run, but the calm episodes at the end of the run vouch for it.
 
@@ -22,7 +23,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import Literal, NamedTuple
 
-from onceproof.harness.episodes import shared
+from onceproof.harness.episodes import recurrence, shared
 from onceproof.harness.episodes.copies import first_of_load
 from onceproof.harness.episodes.differences import Difference
 from onceproof.harness.episodes.finality import Damage, has_halted
@@ -58,10 +59,12 @@ class Blame:
         *,
         calm: Calm | None = None,
         varying: Collection[str] | None = None,
+        events: Events | None = None,
     ) -> None:
         self._outcome = outcome
         self._promises = promises
         self._varying = varying
+        self._recurring = recurrence.recurring_outputs(outcome, events) if events else set()
         of_load = first_of_load(standard.steps)
         self._unsteady = {difference.output for copy, difference in outcome.damages if copy.episode < of_load}
         self._ends_calmly = (
@@ -73,7 +76,7 @@ class Blame:
     def objection(self, difference: Difference | SharedDifference) -> Objection:
         """Return why no fault can be blamed for a difference; empty if one must be."""
         is_steady = difference.output not in self._unsteady
-        if self._promises.independent or (is_steady and difference.is_repeat):
+        if self._promises.independent or (is_steady and (difference.is_repeat or difference.output in self._recurring)):
             return ""
         if self._varying is not None:
             return "episodes-differ-without-faults" if difference.output in self._varying else ""

@@ -88,10 +88,10 @@ def of_requests(scene: Scene) -> Diagram | None:
     return _laid_out(_bounded(steps.in_order([*found, *marks])), sources, about)
 
 
-def of_steps(told: Sequence[Step]) -> Diagram:
-    """Return the steps of a story as a diagram, with the senders on the left."""
-    senders = sorted({each.who for each in told if each.whom} - {steps.NETWORK}, reverse=True)
-    return _laid_out(told, senders, "What led to it")
+def of_steps(told: Sequence[Step], about: str = "") -> Diagram:
+    """Return the steps of a story as a diagram, with the senders on the left. One `about` a trial may be long."""
+    senders = sorted({each.who for each in told if each.whom} - {steps.NETWORK}, reverse=not about)
+    return _laid_out(_bounded(told) if about else told, senders, about or "What led to it")
 
 
 def _step(arrow: messages.Message, start: float) -> Step:
@@ -156,7 +156,7 @@ def _lifeline_of(arrow: Step) -> tuple[str, str]:
 def _laid_out(items: Sequence[Step | int], senders: Sequence[str], about: str) -> Diagram:
     brokers: dict[tuple[str, str], set[str]] = {(each, ""): set() for each in senders}
     arrows = [each for each in items if isinstance(each, Step) and each.whom]
-    for arrow in sorted(arrows, key=lambda each: (_HEADS.index(each.whom), each.nodes)):
+    for arrow in sorted(arrows, key=lambda each: (_HEADS.index(each.whom) if each.whom in _HEADS else -1, each.nodes)):
         brokers.setdefault(_lifeline_of(arrow), set()).update(arrow.nodes)
     column = max(_COLUMN_MIN, (WIDTH - _LEFT) // max(1, len(brokers)))
     width = _LEFT + column * max(1, len(brokers))

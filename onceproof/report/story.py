@@ -18,7 +18,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
 from onceproof.harness.record.events import ProcessEvent, Stalled, WorkloadFailed
 from onceproof.harness.record.results import Cause, Finding, Reason
-from onceproof.report import explained, facts, sequence, timeline, trace
+from onceproof.report import explained, facts, sequence, timeline, trace, trial_diagram
 from onceproof.report import steps as told
 from onceproof.report.disturbed import DECISIONS, TICK_S, DisturbedRequest, Marker
 from onceproof.report.scene import Scene
@@ -127,6 +127,8 @@ class Story:
     def steps(self) -> list[Step]:
         """Its steps, each after its cause."""
         with suppress(*_UNREADABLE):
+            if trial := trial_diagram.trial_of(self.scene):
+                return trial_diagram.steps_of(trial, self.scene.run.start)
             return told.in_order(dict.fromkeys(_steps(self.scene)))
         return []
 
@@ -140,6 +142,8 @@ class Story:
     def diagram(self) -> sequence.Diagram | None:
         """The requests around it, if these were recorded; or else its steps."""
         with suppress(*_UNREADABLE):
+            if trial := trial_diagram.trial_of(self.scene):
+                return trial_diagram.of_trial(trial, self.scene.run.start)
             if found := sequence.of_requests(self.scene):
                 return found
         return sequence.of_steps(self.steps) if any(each.whom for each in self.steps) else None

@@ -55,7 +55,7 @@ from onceproof.report import documents
 from onceproof.report.table import Table
 from onceproof.suite.campaigns.matrix.cell import Cell
 from onceproof.suite.hunt import state
-from onceproof.verifiers.causes.catalogue import MISTAKES, OF_KAFKA
+from onceproof.verifiers.causes.catalogue import MISTAKES, OF_KAFKA, OF_TRIALS
 from onceproof.verifiers.evidence.check import Check
 
 Schema = Mapping[str, Any]
@@ -211,6 +211,8 @@ def _causes() -> Iterator[str]:
         for it in sorted(MISTAKES, key=lambda it: it.precedence)
     )
     yield _table(("cause", "explains", "evidence", "what to do", "precedence"), rows)
+    yield _first("causes_of_trials")
+    yield _table(("cause", "evidence", "what to do"), ((f"`{it.name}`", it.says, it.advice) for it in OF_TRIALS))
     yield _first("causes_of_kafka")
     yield _table(("cause", "evidence", "what to do"), ((f"`{it.name}`", it.says, it.advice) for it in OF_KAFKA))
 

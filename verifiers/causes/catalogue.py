@@ -12,7 +12,7 @@ from onceproof.harness.judge import power_failures
 from onceproof.harness.model import registry
 from onceproof.verifiers.causes import mistakes
 from onceproof.verifiers.causes.mistake import Mistake
-from onceproof.verifiers.evidence import early_deletions, random_reads, unreadable_commits
+from onceproof.verifiers.evidence import early_deletions, random_reads, trial_causes, unreadable_commits
 from onceproof.verifiers.served import findings, indexes
 
 _MODULES = [import_module(each.name) for each in iter_modules(mistakes.__path__, f"{mistakes.__name__}.")]
@@ -28,7 +28,8 @@ OF_KAFKA = (
     unreadable_commits.WITHOUT_MARKER,
     power_failures.CAUSE,
 )
-ADVICE = {each.name: each.advice for kind in (MISTAKES, OF_KAFKA) for each in kind}
+OF_TRIALS = trial_causes.CAUSES
+ADVICE = {each.name: each.advice for kind in (MISTAKES, OF_KAFKA, OF_TRIALS) for each in kind}
 
 
 @cache

@@ -18,10 +18,11 @@ from dataclasses import replace
 
 from onceproof.harness.episodes import blind_spots, evidence, shared, words
 from onceproof.harness.episodes.blame import Blame, varying_outputs
-from onceproof.harness.record.events import FaultBegins
-from onceproof.verifiers.evidence import episode_findings, episode_reasons, episodes
+from onceproof.harness.record.events import FaultBegins, SweepEnded
+from onceproof.verifiers.evidence import episode_findings, episode_reasons, episodes, trial_causes
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Limit, Need, Reason, Tables, counted
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
+from onceproof.verifiers.evidence.trial_causes import Trials
 
 CLAIM = "each copy of the samples has the effects that the samples have without faults"
 
@@ -30,29 +31,31 @@ def _judge(tables: Tables) -> Judged:
     run = episodes.of_run(tables)
     outcome = run.outcome
     undisturbed = episodes.of_control(tables) or (None if tables.events.first(FaultBegins) else run)
-    blame = _blame(run, undisturbed)
+    blame = _blame(tables, run, undisturbed)
     proved = replace(
         outcome,
         damages=[(copy, difference) for copy, difference in outcome.damages if blame.is_proved(difference)],
         shared=list(filter(blame.is_proved, outcome.shared)),
     )
-    of_differences = episode_reasons.of_outcome(outcome, blame, (undisturbed or run).outcome)
+    of_differences = episode_reasons.of_outcome(outcome, blame, (undisturbed or run).outcome, Trials(tables.events))
     endings = Counter(f"{copy.ending} requests" for copy in run.copies if copy.ending)
+    trials = Counter("trials" for ended in tables.events.of(SweepEnded) for _ in ended.tried)
     return Judged(
-        compared={"episodes": len(run.copies), "effects": run.effect_count, **endings},
+        compared={"episodes": len(run.copies), "effects": run.effect_count, **endings, **trials},
         findings=episode_findings.of_outcome(tables, run, proved) + _of_bait(tables, run),
         reasons=[*_of_standard(tables, run), *_of_rejections(run), *of_differences],
-        limits=list(_limits(tables, run)),
+        limits=[*_limits(tables, run), *trial_causes.limits(tables.events)],
         heeds_guarantees=True,
     )
 
 
-def _blame(run: StoredEpisodes, undisturbed: StoredEpisodes | None) -> Blame:
+def _blame(tables: Tables, run: StoredEpisodes, undisturbed: StoredEpisodes | None) -> Blame:
     """A run without faults is its own control run."""
     if undisturbed is None:
-        return Blame(run.outcome, run.standard, run.promises, calm=run.calm if run.outcome.damages else None)
+        calm = run.calm if run.outcome.damages else None
+        return Blame(run.outcome, run.standard, run.promises, calm=calm, events=tables.events)
     varying = varying_outputs(run.standard, undisturbed.standard, undisturbed.outcome, run.promises, run.summary.tables)
-    return Blame(run.outcome, run.standard, run.promises, varying=varying)
+    return Blame(run.outcome, run.standard, run.promises, varying=varying, events=tables.events)
 
 
 def _of_standard(tables: Tables, run: StoredEpisodes) -> Iterator[Reason]:

@@ -5,6 +5,7 @@ expected there, and what is there. `harness/record/episode_text.py` prints it.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from math import inf
 
 from onceproof.harness.base.grouping import grouped
@@ -16,12 +17,13 @@ from onceproof.harness.episodes.finality import Damage
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.model.stores.store_traits import SQL
-from onceproof.harness.record.events import FaultBegins, FaultHealed
+from onceproof.harness.record.events import FaultBegins, FaultHealed, TrialEnded
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Happened, InputRange
-from onceproof.verifiers.evidence import episode_calls
+from onceproof.verifiers.evidence import episode_calls, trial_causes
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
 from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.evidence.trial_causes import Trials
 
 _SAYS: Mapping[Class, str] = {
     "lost": "episodes lack effects in {} that the samples have without faults",
@@ -45,7 +47,7 @@ def of_outcome(tables: Tables, episodes: StoredEpisodes, proved: Outcome) -> lis
     of_totals = grouped(((difference.output, difference.cls), difference) for difference in proved.shared)
     return [
         *(teller.finding(damages) for _, damages in sorted(of_episodes.items())),
-        *(_of_totals(tables, differences) for differences in of_totals.values()),
+        *(_of_totals(tables, teller.trials, differences) for differences in of_totals.values()),
     ]
 
 
@@ -54,20 +56,34 @@ def nowhere(tables: Tables, output: str, where: str) -> Sample:
     return {"topic": tables.topic(output), "partition": -1, "offset": -1, "where": where}
 
 
-def _of_totals(tables: Tables, differences: Sequence[SharedDifference]) -> Finding:
+def _of_totals(tables: Tables, trials: Trials, differences: Sequence[SharedDifference]) -> Finding:
     first = differences[0]
+    trial = trials.of((None, first))
     faults = words.listed(event.fault for event in tables.events.of(FaultBegins)) or "none"
+    when = f"All episodes share these totals, so no single one can be named. The faults of the run: {faults}."
+    if trial:
+        when = f"They went wrong while only the trial {trial.trial} was under way. The figures are those at the end."
     told = {
         "steps": [],
-        "faults": f"All episodes share these totals, so no single one can be named. The faults of the run: {faults}.",
+        "faults": when,
         "effects": [row for difference in differences[:_ROWS_MAX] for row in words.side_by_side(difference)],
     }
     return Finding(
         cls=first.cls,
         count=len(differences),
         says=f"totals of {first.output} have not moved by the same step for each episode",
-        samples=[{**nowhere(tables, first.output, "its shared effects"), "episode": told}],
+        samples=[{**nowhere(tables, first.output, "its shared effects"), "episode": told, **_key_of(trial)}],
+        cause=trial_causes.cause_of(trial, first) if trial else None,
     )
+
+
+def _key_of(trial: TrialEnded | None) -> Sample:
+    return {"trial": trial_causes.for_sample(trial)} if trial else {}
+
+
+def _in_trial(trial: TrialEnded) -> str:
+    ids = words.listed(f"{path.removeprefix('value.')}={value}" for path, value in trial.ids.items())
+    return f"It had the trial {trial.trial}." + (f" That step had {ids}." if ids else "")
 
 
 def _note_on_step(step: int, difference: Difference) -> str:
@@ -79,6 +95,7 @@ def _note_on_step(step: int, difference: Difference) -> str:
 class _Teller:
     def __init__(self, tables: Tables, episodes: StoredEpisodes, damages: Sequence[Damage]) -> None:
         self._tables = tables
+        self.trials = Trials(tables.events)
         self._standard = episodes.standard
         self._stored = episodes.summary.tables
         self._samples = episodes.summary.samples
@@ -103,7 +120,10 @@ class _Teller:
         programs = {self._first_program(copy) for copy, _ in damages}
         if named := sorted(programs - {""}):
             says += f"; the first program whose effects differ is {' or '.join(named)}"
+        trial = self.trials.of(listed[0])
+        cause = trial_causes.cause_of(trial, listed[0][1]) if trial else None
         return Finding(
+            cause=replace(cause, is_partial=not all(map(self.trials.of, damages))) if cause else None,
             cls=first.cls,
             count=len({copy.episode for copy, _ in damages}),
             says=says,
@@ -142,9 +162,11 @@ class _Teller:
                 sample["program"] = program
             retried = " A request was sent again." if copy.retried else ""
             sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {self._how(copy, index)}.{retried}"
+            if trial := self.trials.of((copy, difference)):
+                sample |= _key_of(trial)
             sample["episode"] = {
                 "steps": [self._step(copy, step, difference) for step in range(copy.length)],
-                "faults": f"{sent} {self._when(copy)}",
+                "faults": _in_trial(trial) if trial else f"{sent} {self._when(copy)}",
                 "effects": [row for told in (difference, *others) for row in words.side_by_side(told)][:_ROWS_MAX],
             }
         return sample

@@ -5,13 +5,14 @@ from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes import words
+from onceproof.harness.episodes import trial_words, words
 from onceproof.harness.episodes.blame import Blame, Objection
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Difference, Doubt
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.record.results import Reason
+from onceproof.verifiers.evidence.trial_causes import Trials
 
 _Open = tuple[Copy | None, Difference | SharedDifference]  # a total has no episode
 _WITHOUT_FAULTS = (
@@ -111,9 +112,12 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
         says="no committed offset shows that the program got their steps in order",
     ),
 }
+_OF_TRIALS = {
+    "ends-otherwise": "; if nothing would ever take this state up again, set always_finishes = true in [episodes]"
+}
 
 
-def of_outcome(outcome: Outcome, blame: Blame, undisturbed: Outcome) -> Iterator[Reason]:
+def of_outcome(outcome: Outcome, blame: Blame, undisturbed: Outcome, trials: Trials) -> Iterator[Reason]:
     """Yield the reasons of a run. `undisturbed` is the outcome of its control run, or else its own."""
     every: list[_Open] = [*outcome.damages, *((None, total) for total in outcome.shared)]
     kinds = grouped(
@@ -127,7 +131,10 @@ def of_outcome(outcome: Outcome, blame: Blame, undisturbed: Outcome) -> Iterator
         told |= untold
         modes = {copy.mode for copy, difference in undisturbed.damages if difference.output == output}
         batching = ", but only if their steps come in one batch" if modes == {"burst"} else ""
-        yield replace(_about(alike, _REASONS[why], batching), inputs=len(untold) or None)
+        reason = _about(alike, _REASONS[why], batching)
+        if trial := trials.of(alike[0]):
+            reason = replace(reason, says=f"{trial_words.account(trial)} Seen: {reason.says}{_OF_TRIALS.get(why, '')}")
+        yield replace(reason, inputs=len(untold) or None)
 
 
 def _inputs(differences: Iterable[_Open]) -> set[tuple[int, int]]:

@@ -12,7 +12,7 @@ from functools import cached_property
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.episodes import blame, evidence, finality, outcome, promises
+from onceproof.harness.episodes import blame, evidence, finality, outcome, promises, unfinished
 from onceproof.harness.episodes.blame import Calm
 from onceproof.harness.episodes.copies import BAIT_EPISODES, Copy, first_of_load
 from onceproof.harness.episodes.copy_table import CopyTable
@@ -74,6 +74,7 @@ class StoredEpisodes:
         found = self._outcome((), odd_records)
         if found.differences:  # speed
             found = self._outcome(self._unprocessed(), odd_records)
+        found = unfinished.decided(found, self._tables.events, self.promises)
         return found.after_rest(finality.rested_s(self._tables.events))
 
     @property
