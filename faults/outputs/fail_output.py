@@ -112,6 +112,7 @@ class FailOutput:
         pipeline = observed.pipeline
         for name, order, mode, does in _PLANS:
             failure = plan(name, order, failing(mode), suits=scenario.app is not None, does=does)
+            failure = replace(failure, beside_sweep="none" if mode == "answer-lost" else "each")
             cases = for_outputs(failure, observed, lambda sink: mode in sink.traits.modes)  # noqa: B023
             if mode == "outage":
                 cases = (replace(case, quick=None) if case.subject in pipeline.topics else case for case in cases)

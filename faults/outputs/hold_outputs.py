@@ -27,6 +27,7 @@ instances have recovered.
 
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import ClassVar, Literal
 
 from onceproof.faults import _shutdown
@@ -84,6 +85,7 @@ class HoldOutputs:
         does = "The writes to SUBJECT were held back, and the instances were killed before these took effect."
         waits_s = 11 if pipeline.has_lags else 3
         ahead = plan(kill_plan, 40, {"output": "", "at_s": 2}, waits_s=waits_s, does=does, is_likely=True)
+        ahead = replace(ahead, beside_sweep="first")
         yield from for_outputs(ahead, observed, lambda _: True, suits)
         does = "The writes to all outputs were held back, and the instances got SIGTERM."
         yield plan(stop_plan, 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11, does=does)

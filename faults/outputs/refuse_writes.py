@@ -84,6 +84,7 @@ class RefuseWrites:
 
         does = "The writes to SUBJECT were refused for some seconds."
         refused = plan("refuse-writes", 50, {"name": "fail-output", **failing("refused")}, does=does)
+        refused = replace(refused, beside_sweep="each-server")
         for each in for_outputs(refused, observed, lambda sink: "refused" in sink.traits.modes, suits):
             keys = {"topic": each.subject, "at_s": 3, "lasts_s": 3}
             yield replace(each, faults=[keys]) if each.subject in observed.pipeline.topics else each

@@ -23,10 +23,18 @@ FILE = "campaign.json"
 Status = Literal["passed", "failed", "undecided", "not-reached", "skipped", "open"]
 Result = Literal["passed", "failed", "undecided", "incomplete"]
 SkippedBy = Literal[
-    "", "the description", "the cluster", "the run without faults", "--quick", "--only or --skip", "--last-failed"
+    "",
+    "the description",
+    "the cluster",
+    "the run without faults",
+    "--quick",
+    "--only or --skip",
+    "--last-failed",
+    "the sweep",
 ]
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
 NO_VERDICT = "there is no verdict"
+OUT_OF_TIME = "the time budget was used up"
 _TOLD_MAX = 2  # runs whose findings a headline describes
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
 _WORDS = {"not-reached": "not reached", "open": "left open"}
@@ -119,6 +127,29 @@ class Sighting(documents.Model):
         return ", and ".join(parts)
 
 
+class Coverage(documents.Model):
+    """What the sweep of a battery has covered.
+
+    - `tried`: the names of the trials whose faults have all struck.
+    - `untried`: the reason for each other trial, by its name.
+    - `swept`: the server of each output whose writes have all met a kill, a lost response and an error.
+    """
+
+    tried: list[str] = Field(default=[])
+    untried: dict[str, str] = Field(default={})
+    swept: dict[str, str] = Field(default={})
+
+    @property
+    def says(self) -> str:
+        """The numbers of trials, as a headline has them."""
+        return f"{len(self.tried)} of {counted(len(self.tried) + len(self.untried), 'trial')} tried"
+
+    @property
+    def left_for_time(self) -> list[str]:
+        """The trials with which a resumed battery goes on."""
+        return [name for name, reason in self.untried.items() if reason == OUT_OF_TIME]
+
+
 class Outcome(documents.Model):
     """The result of one case of a campaign.
 
@@ -134,6 +165,7 @@ class Outcome(documents.Model):
       releases before 0.7.0.
     - `classes`: the classes of the case's findings, and the kinds of its reasons.
     - `says`: the full text of the findings and reasons with their advice, or why the case was skipped.
+    - `trial`: if the case is the sweep, the trial that has not passed, in words. `command` repeats only that one.
     - `issue`: the known gap in Kafka's protocol that the case has shown.
     - `run`: the folder of the run that decided the case, relative to this file. A soak and a hunt remove the folders
       that they do not need.
@@ -160,6 +192,7 @@ class Outcome(documents.Model):
     damage: RunDamage | None = None
     classes: list[str] = Field(default=[])
     says: list[str] = Field(default=[])
+    trial: str = ""
     issue: str = ""
     run: str = ""
     fault: str = ""
@@ -249,6 +282,7 @@ class CampaignRecord(documents.Model):
     - `lints`: the lints of all runs, each listed once.
     - `limits`: the waivers and the blind spots of all runs, each listed once.
     - `notes`: what the runs could not prove. Each note names the last run that reported it.
+    - `coverage`: in a battery, what its sweep has covered. It is null if there was none.
     - `habits`: in a battery, what the run without faults showed about the workers.
     - `side_by_side`: whether the run without faults showed that several runs of the application can go at the same
       time.
@@ -278,6 +312,7 @@ class CampaignRecord(documents.Model):
     lints: list[Lint] = Field(default=[])
     limits: list[Limit] = Field(default=[])
     notes: dict[str, str] = Field(default={})
+    coverage: Coverage | None = None
     habits: Habits | None = None
     side_by_side: bool = False
     digest: str = ""
@@ -331,6 +366,8 @@ class CampaignRecord(documents.Model):
             self.result = "incomplete"
         found = found or self._what_was_found(failed, broken_rules)
         totals = [f"{counted(counts.pop('passed', 0), self.unit)} passed"]
+        if self.coverage and (self.coverage.tried or self.coverage.untried):
+            totals.insert(0, self.coverage.says)
         totals += [f"{count} {_WORDS.get(what, what)}" for what, count in sorted(counts.items())]
         if not_aimed := sum(bool(each.not_aimed) for each in self.outcomes.values()):
             totals.append(f"{not_aimed} not aimed")
@@ -380,7 +417,7 @@ def _describe_run(outcomes: Sequence[Outcome]) -> str:
     kinds = grouped((tuple(outcome.classes), outcome.case) for outcome in outcomes if outcome.shared)
     cases = " and ".join(alike[0] for alike in kinds.values())
     # In a shared run, a later case may have added to what began during this one.
-    return f"{found} first in {cases}" if cases else f"{found} in {first.case}"
+    return f"{found} first in {cases}" if cases else f"{found} in {first.case}{f' ({first.trial})' * bool(first.trial)}"
 
 
 def _still_open(outcomes: Sequence[Outcome]) -> str:

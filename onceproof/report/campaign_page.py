@@ -5,8 +5,10 @@ from pathlib import Path
 from urllib.parse import quote
 
 from onceproof.harness.base import files
-from onceproof.harness.base.text import shown
-from onceproof.harness.record.campaign import NO_VERDICT, CampaignRecord, Outcome
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.base.text import counted, shown
+from onceproof.harness.model.plans import trials
+from onceproof.harness.record.campaign import NO_VERDICT, OUT_OF_TIME, CampaignRecord, Coverage, Outcome
 from onceproof.report import junit as junit_xml
 from onceproof.report import pages
 from onceproof.report.table import Link, Row, Table
@@ -43,12 +45,25 @@ def write(record: CampaignRecord, folder: Path) -> None:
         style=pages.text("style.css"),
         own=_OWN.get(record.kind),
         report=report,
+        coverage_lines=list(coverage_lines(record)),
         earlier=sorted((path.name for path in folder.glob(EARLIER)), reverse=True),
         tried=Table(page_heads, (row(each) for each in outcomes if each.is_decided)),
         others=[each for each in outcomes if not each.is_decided],
     )
     files.write(folder / PAGE, made)
     files.write(folder / JUNIT, junit(record))
+
+
+def coverage_lines(record: CampaignRecord) -> Iterator[str]:
+    """Yield a sentence for each reason why trials were not tried, with the operations that no fault has reached."""
+    coverage = record.coverage or Coverage()
+    tried = {strike.target for name in coverage.tried for strike in trials.parse(name).strikes}
+    for reason, names in grouped((reason, name) for name, reason in coverage.untried.items()).items():
+        targets = dict.fromkeys(strike.target for name in names for strike in trials.parse(name).strikes)
+        unreached = ", ".join(f"`{target}`" for target in targets if target not in tried)
+        says = f"{counted(len(names), 'trial|trials was|were')} not tried, since {reason}."
+        says += f" No fault has reached {unreached}." * bool(unreached)
+        yield says + " `--resume` goes on with them." * (reason == OUT_OF_TIME)
 
 
 def heads(record: CampaignRecord) -> tuple[str, ...]:
@@ -96,5 +111,6 @@ def text(record: CampaignRecord, folder: Path, details: Iterable[str]) -> Iterat
     if own := _OWN.get(record.kind):
         yield f"{own.text}: {folder / own.target}"
     yield f"page: {folder / PAGE}"
+    yield from map(shown, () if record.wrong else coverage_lines(record))
     yield from (shown(" ".join(limit.line.split())) for limit in record.limits)
     yield record.headline + "; `--resume` continues it" * (not record.is_over)

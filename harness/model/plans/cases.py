@@ -60,6 +60,8 @@ class Case:
     - `suits`: false if it is for another kind of pipeline. It is then not listed, but `battery --only` can name it.
     - `tried_by`: the commands that try it.
     - `quick`: the keys of its first fault that a quick battery changes; None if that leaves it out.
+    - `beside_sweep`: which of its plans a quick battery keeps for the outputs that the sweep has tried: `each`, the
+      first for `each-server`, the `first` of all, or `none`.
     - `alone`: whether it needs a run of its own.
     - `tables`: what it changes in other tables of the scenario, such as `{"cluster": {"aged": True}}`, in a battery.
       It then has a run of its own.
@@ -79,6 +81,7 @@ class Case:
     suits: bool = True
     tried_by: tuple[Command, ...] = ("battery", "explore", "hunt")
     quick: Keys | None = field(default_factory=dict)
+    beside_sweep: Literal["each", "each-server", "first", "none"] = "each"
     alone: bool = False
     tables: Keys = field(default_factory=dict)
     one_instance: bool = False

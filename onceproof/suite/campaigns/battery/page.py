@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
-from onceproof.harness.record.campaign import CampaignRecord, Outcome, SkippedBy
+from onceproof.harness.record.campaign import CampaignRecord, Coverage, Outcome, SkippedBy
 from onceproof.harness.record.exploration import Unexplained
 from onceproof.harness.record.results import Limit, Lint
 from onceproof.report import pages
@@ -54,7 +54,7 @@ class Battery:
     plan is blamed. `plans_of` has the plans that began in each shared run, by its folder, and `lints` the lints of
     these runs. A quick battery has `left` plans to the whole one, and in those `without_session` has not waited for the
     end of a session. `headline` says whether it has passed, and what was found. `limits` has the waivers and the blind
-    spots of its runs.
+    spots of its runs. `coverage` is that of its sweep, which has made the plans in `swept` needless.
     """
 
     name: str
@@ -71,6 +71,8 @@ class Battery:
     without_session: list[str] = field(default_factory=list)
     headline: str = ""
     limits: list[Limit] = field(default_factory=list)
+    coverage: Coverage | None = None
+    swept: dict[str, str] = field(default_factory=dict)
 
     @classmethod
     def of(cls, record: CampaignRecord, *, quick: bool = False) -> Self:
@@ -99,6 +101,8 @@ class Battery:
             without_session=[each.case for each in outcomes if each.without_session],
             headline=record.headline,
             limits=record.limits,
+            coverage=record.coverage,
+            swept=skipped("the sweep"),
         )
 
     @property

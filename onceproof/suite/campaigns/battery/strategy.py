@@ -2,7 +2,8 @@
 
 The first run has no faults, and shows which plans fit. If it is valid, the plans follow each other in shared runs
 (`shared_runs/by_verdict.py`). Those that change a whole run come last, each in a run of its own. In a quick battery of
-episodes, the first shared run also stands for the one without faults (`opening.py`).
+episodes, the sweep comes first (`sweeping.py`), and the first shared run also stands
+for the one without faults (`opening.py`).
 
 Each plan is an ordinary scenario: the file with the faults of the plan below it. It is written next to the page, and
 `onceproof run` repeats it.
@@ -17,17 +18,20 @@ from pathlib import Path
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.lane_share import WORKER_LANES
+from onceproof.harness.episodes import trial_words
 from onceproof.harness.model.plans.cases import Observed
+from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record.campaign import CampaignRecord, Habits, SkippedBy
-from onceproof.harness.record.events import MembersRemoved
+from onceproof.harness.record.events import MembersRemoved, SweepEnded, TrialEnded
 from onceproof.run.episodes.lookout import CALM_S, Steering
 from onceproof.run.run import Run
 from onceproof.suite.campaigns import habits, journal
-from onceproof.suite.campaigns.battery import earlier, opening, page, plans, shared
+from onceproof.suite.campaigns.battery import earlier, opening, page, plans, shared, sweeping
 from onceproof.suite.campaigns.battery.course import Course, plans_by_fault
 from onceproof.suite.campaigns.battery.page import Battery
 from onceproof.suite.campaigns.battery.plans import ABORTED, NO_FAULTS
 from onceproof.suite.campaigns.battery.sightings import Sightings
+from onceproof.suite.campaigns.battery.sweeping import SWEEP
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Job, Journal, Outcome, Runner, Runs, Say
 from onceproof.suite.campaigns.description import Description
 from onceproof.suite.campaigns.shared_runs.by_verdict import ByVerdict
@@ -98,6 +102,8 @@ class BatteryStrategy:
         self.journal.record.kafka = loaded.cluster.version if kafka else ""
         if last and self._repeats:
             self._succeed(last)
+        if resume:
+            self._reopen_sweep()
         self._plans: dict[str, Case] = {}
         self.course = Course(self.journal.record, self._plans, goes_on=not self.journal.first)
         self._jobs: dict[str, Job] = {}
@@ -150,9 +156,13 @@ class BatteryStrategy:
         waiting = [each for each in self._plans.values() if each.id not in outcomes]
         if self._only:
             return waiting
+        if self._quick and (sweep := [case for case in waiting if case.id == SWEEP]):
+            return sweep
         if self._may_open and (chosen := opening.plans_of(waiting)):
             self._announce([chosen])
             return [chosen]
+        if not waiting:
+            return []
         if NO_FAULTS not in outcomes:  # in a whole battery, the run with aborted inputs decides both if it is valid
             return [next((each for each in waiting if each.id == ABORTED and not self._quick), waiting[0])]
         sharing_runs = [each for each in waiting if not each.alone]
@@ -232,6 +242,12 @@ class BatteryStrategy:
                 reasons[fault] = "a later run has it with keys that fit the application"
         return reasons
 
+    def _reopen_sweep(self) -> None:
+        """Go on with the trials for which a sweep that has passed had no time."""
+        record = self.journal.record
+        if record.coverage and record.coverage.left_for_time and record.outcomes[SWEEP].status == "passed":
+            record.outcomes[SWEEP] = Outcome(case=SWEEP)
+
     def _succeed(self, last: CampaignRecord) -> None:
         """Note which plans of the last battery are repeated, and with which seeds."""
         record = self.journal.record
@@ -266,12 +282,14 @@ class BatteryStrategy:
         for case in cases:
             if self._repeats and case.id not in self._repeats:
                 continue
+            if self.journal.of(case.id).skipped_by == "the sweep":  # in a battery that is resumed
+                continue
             if not self._only and (
                 self._skips(case, "the description", plans.exclusion(case, loaded))
                 or self._skips(case, "the cluster", plans.obstacle(case, loaded))
             ):
                 continue
-            scenario = on_release(self._description.under(case), loaded.cluster.version)
+            scenario = self._scenario_of(self._as_swept(case) if case.id == SWEEP else case)
             if self._only or not self._skips(case, "the description", preflight.further_inputs(scenario)):
                 seed = self.journal.record.seeds.setdefault(case.id, self.journal.record.seed + len(self._jobs))
                 self._jobs[case.id] = scenario, seed
@@ -281,6 +299,14 @@ class BatteryStrategy:
                 paths[case.id] = self._description.write(case, self.journal.folder)
         return paths
 
+    def _scenario_of(self, case: Case) -> Scenario:
+        return on_release(self._description.under(case), self._loaded.cluster.version)
+
+    def _as_swept(self, sweep: Case) -> Case:
+        coverage = self.journal.record.coverage
+        rest = {"rest": coverage.left_for_time} if coverage and coverage.left_for_time else {}
+        return sweeping.with_keys(sweep, (sweep.quick or {} if self._quick else {}) | rest)
+
     def _skips(self, case: Case, by: SkippedBy, why: str) -> bool:
         self.journal.know([Outcome(case=case.id, status="skipped", skipped_by=by, says=[why])] if why else ())
         return bool(why)
@@ -288,6 +314,8 @@ class BatteryStrategy:
     def _learn(self, outcome: Outcome, finished: FinishedRun) -> Outcome:
         """Take what the run without faults has shown."""
         record = self.journal.record
+        if outcome.case == SWEEP:
+            return self._learn_from_sweep(outcome, finished)
         both = outcome.case == ABORTED and outcome.status == "passed" and record.habits is None
         if not self._only and (outcome.case == NO_FAULTS or both):
             record.side_by_side = self._campaign.runner.may_share(self._loaded)
@@ -298,6 +326,32 @@ class BatteryStrategy:
                 self.journal.add(outcome.model_copy(update=changed), quietly=True)
         outcome.without_session = finished.run.history.events().first(MembersRemoved) is not None
         return self._worded(outcome)
+
+    def _learn_from_sweep(self, outcome: Outcome, finished: FinishedRun) -> Outcome:
+        """A run that has not come to its first trial was one without faults."""
+        record = self.journal.record
+        events = finished.run.history.events()
+        record.coverage = sweeping.coverage_of(events, record.coverage)
+        if trial := sweeping.failed_trial(finished.results, events):
+            alone = self._scenario_of(sweeping.with_keys(self._plans[SWEEP], {"trial": trial.trial}))
+            outcome.command = self._campaign.runner.repeat_command(alone, finished.results.seed)
+            outcome.trial = trial_words.headline(trial)
+        elif not (self._only or events.first(TrialEnded)):
+            return self._without_trials(outcome, events.first(SweepEnded))
+        if self._quick and record.coverage and outcome.status == "passed":
+            for case, why in sweeping.needless(list(self._plans.values()), record.coverage.swept):
+                self._skips(case, "the sweep", why)
+        outcome.without_session = events.first(MembersRemoved) is not None
+        return outcome
+
+    def _without_trials(self, outcome: Outcome, ended: SweepEnded | None) -> Outcome:
+        if outcome.is_wrong and self.journal.is_open(NO_FAULTS):
+            command = self._campaign.runner.repeat_command(*self._jobs[NO_FAULTS])
+            return outcome.model_copy(update={"case": NO_FAULTS, "command": command})
+        if outcome.is_wrong:
+            return outcome
+        why = "; ".join(ended.limits if ended else ()) or "no sample causes an operation that can be told apart"
+        return Outcome(case=SWEEP, status="skipped", skipped_by="the sweep", says=[why], run=outcome.run)
 
     def _take_habits(self, run: Run, shown: Habits) -> None:
         record = self.journal.record
@@ -316,6 +370,8 @@ class BatteryStrategy:
         self._take([each for each in cases if each.id not in self._plans])
         for case in (each for each in cases if each.id in self._plans):
             tried = shared.quick(case) if self._quick else shared.drawn(case, *self._jobs[case.id])
+            if self.journal.of(case.id).skipped_by == "the sweep":
+                continue
             if not self._skips(case, "the run without faults", case.skipped):
                 self._skips(case, "--quick", "--quick skips it" * (tried is None))
             self._plans[case.id] = tried or case
