@@ -42,8 +42,8 @@ def test_a_broken_line_is_refused(path: Path) -> None:
 
 
 def test_another_schema_is_refused(path: Path) -> None:
-    path.write_text(path.read_text().replace('"schema_version":8', '"schema_version":2'))
-    with pytest.raises(BadInput, match="schema_version: 2; allowed: 1, 3, 4, 5, 6, 7, 8"):
+    path.write_text(path.read_text().replace(f'"schema_version":{history.SCHEMA_VERSION}', '"schema_version":2'))
+    with pytest.raises(BadInput, match="schema_version: 2; allowed: 1, 3, 4, 5, 6, 7, 8, 9"):
         history.read(path)
 
 
@@ -129,9 +129,11 @@ def test_an_outcome_shares_what_the_call_of_commit_read(written: History, tmp_pa
     assert isinstance(other, Invoked) and isinstance(differs, Outcome) and differs.sources == {"0": (2, 3)}
 
 
-@pytest.mark.parametrize("version", [3, 4])
+@pytest.mark.parametrize("version", [3, 4, 8])
 def test_a_history_of_an_older_version_is_read(path, version):
     whole = history.read(path)
-    path.write_text(path.read_text().replace('"schema_version":8', f'"schema_version":{version}'))
+    path.write_text(
+        path.read_text().replace(f'"schema_version":{history.SCHEMA_VERSION}', f'"schema_version":{version}')
+    )
     assert history.read(path)[0].schema_version == version
     assert history.read(path)[1:] == whole[1:]

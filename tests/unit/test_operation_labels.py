@@ -3,9 +3,9 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from onceproof.harness.context.operations.recorder import Recorder
 
 from onceproof.harness.context.dependencies import key_families
+from onceproof.harness.context.dependencies.tap import Tap
 from onceproof.harness.context.operations import http, kafka
 from onceproof.harness.context.operations.http import HttpReader
 from onceproof.harness.context.operations.operation import Operation, Recorded
@@ -93,11 +93,11 @@ def test_the_label_of_a_key_has_no_value(key, label):
 
 
 def recorded_of(new_reader, chunks):
-    recorder = Recorder("db", new_reader)
-    listen = recorder.new_listener()
+    every = []
+    listen = Tap("db", new_reader, every.append).new_listener()
     for direction, data in chunks:
         listen(direction, data)
-    return [recorded.operation for recorded in recorder.recorded]
+    return [recorded.operation for recorded in every]
 
 
 def of_postgresql(kind, *texts):
@@ -135,18 +135,18 @@ def test_it_does_not_matter_where_the_network_divides_a_stream(new_reader, strea
         assert marked(recorded_of(new_reader, [("request", stream[:cut]), ("request", stream[cut:])])) == labels
 
 
-def test_the_operations_of_one_chunk_keep_their_order_and_their_number_by_their_times(monkeypatch):
-    monkeypatch.setattr("time.monotonic", lambda: 7.0)
-    recorder = Recorder("db", PostgreSqlReader)
-    recorder.new_listener()("request", _STARTUP + of_postgresql(b"Q", b"DELETE FROM a; DELETE FROM a"))
-    in_time = sorted(set(recorder.recorded))
-    assert marked(recorded.operation for recorded in in_time) == ["DELETE FROM a", "DELETE FROM a", "COMMIT of a*"]
+def test_the_operations_of_one_chunk_keep_their_order_and_their_number():
+    chunk = _STARTUP + of_postgresql(b"Q", b"DELETE FROM a; DELETE FROM a")
+    operations = recorded_of(PostgreSqlReader, [("request", chunk)])
+    assert marked(operations) == ["DELETE FROM a", "DELETE FROM a", "COMMIT of a*"]
 
 
 def test_an_encrypted_connection_to_postgresql_gets_coarse_labels():
     asks_for_tls = (8).to_bytes(4) + (80_877_103).to_bytes(4)
     chunks = [("request", asks_for_tls), ("response", b"S"), ("request", bytes(20)), ("request", bytes(20))]
-    assert recorded_of(PostgreSqlReader, chunks) == [Operation("a request of under 32 bytes", True, is_coarse=True)]
+    [operation] = recorded_of(PostgreSqlReader, chunks)
+    assert marked([operation]) == ["a request of under 32 bytes*"]
+    assert operation.is_coarse
 
 
 @pytest.mark.parametrize("new_reader", [PostgreSqlReader, MySqlReader, RedisReader, MongoDbReader, HttpReader])
@@ -156,6 +156,7 @@ def test_no_bytes_disturb_a_connection(new_reader, chunks):
 
 
 _OFFSETS = {"topics": [{"name": "orders", "partitions": [{"partitionIndex": 0}]}]}
+_OF_TWO_TOPICS = [{"topic": "sent", "transactional": False}, {"topic": "paid", "transactional": False}]
 
 
 @pytest.mark.parametrize(
@@ -163,6 +164,7 @@ _OFFSETS = {"topics": [{"name": "orders", "partitions": [{"partitionIndex": 0}]}
     [
         (apis.PRODUCE, {"batches": [{"topic": "paid", "transactional": False}] * 2}, ["Produce to paid*"]),
         (apis.PRODUCE, {"batches": [{"topic": "paid", "transactional": True}]}, ["Produce to paid"]),
+        (apis.PRODUCE, {"batches": _OF_TWO_TOPICS}, ["Produce to paid*", "Produce to sent*"]),
         (apis.OFFSET_COMMIT, _OFFSETS, ["OffsetCommit of orders*"]),
         (apis.TXN_OFFSET_COMMIT, _OFFSETS, ["TxnOffsetCommit of orders"]),
         (apis.END_TXN, {"committed": True}, ["EndTxn (commit)*"]),
@@ -171,13 +173,17 @@ _OFFSETS = {"topics": [{"name": "orders", "partitions": [{"partitionIndex": 0}]}
     ],
 )
 def test_requests_to_kafka(api, body, labels):
-    assert marked(filter(None, [kafka.of_request(api, body)])) == labels
+    assert marked(kafka.of_request(api, body)) == labels
 
 
 def test_init_shows_each_list_once_and_says_what_it_lacks():
     read = Recorded(0, "database", Operation("SELECT FROM stock", is_write=False))
     unknown = Recorded(0, "cache", Operation("a request of under 32 bytes", is_write=True, is_coarse=True))
-    operations = SampleOperations(of_steps=[[read, read, unknown], [], [read, read, unknown]], idle=[read, read])
+    operations = SampleOperations(
+        of_steps=[[read, read, unknown], [], [read, read, unknown]],
+        idle=[read, read],
+        why_partial="the earlier samples took long",
+    )
     assert [line for step in range(4) for line in operation_lines.of_step(operations, step, "")] == [
         "operations: SELECT FROM stock (2 times), cache: a request of under 32 bytes*",
         "operations: none",

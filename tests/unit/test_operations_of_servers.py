@@ -1,17 +1,25 @@
-"""The operations of real drivers on real servers. No label has a value."""
+"""The operations of real drivers on real servers. No label has a value, and a refused one has no effect."""
 
+import http.client
+import http.server
 import socket
+import threading
 from contextlib import ExitStack, closing
+from http import HTTPStatus
 
 import mysql.connector
 import psycopg
 import pymongo
 import pytest
 import redis
+from mysql.connector import errorcode
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from onceproof.harness.base import listening
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.failures import Failures
+from onceproof.harness.context.operations.trap import Trap
 from onceproof.workloads import processes
 from tests import servers
 from tests.unit.test_dependencies import described
@@ -25,12 +33,19 @@ OF_AN_ORDER = [
     ("INSERT INTO outbox", False),
     ("COMMIT of orders+outbox", True),
 ]
+_WITHOUT_COMMAND = {"postgresql": PROVIDED, "http": {}}
 
 
 class Tapped:
     def __init__(self, dependencies):
+        self._recorded = []
+        dependencies.on_operation = self._recorded.append
+        dependencies.connect()
+        self._tap = dependencies.links.taps["db"]
         self.port = dependencies.routes()[0][2]
-        self._recorded = dependencies.links.recorders["db"].recorded
+
+    def refuse(self, label):
+        self._tap.set(Trap(action="answer", aims_at=lambda operation: operation.label == label))
 
     def take(self):
         """Return the label of each operation since the last call, and whether it is a write."""
@@ -44,11 +59,11 @@ def start(tmp_path):
     with ExitStack() as held:
 
         def started(scheme, **keys):
-            table = PROVIDED if scheme == "postgresql" else servers.dependency(scheme, listening.reserve_port(held))
+            table = _WITHOUT_COMMAND.get(scheme)
+            if table is None:
+                table = servers.dependency(scheme, listening.reserve_port(held))
             dependencies = Dependencies(described({"db": table | keys}), tmp_path, processes.SUPERVISOR, Failures())
             held.enter_context(closing(dependencies)).start()
-            dependencies.record_operations()
-            dependencies.connect()
             return Tapped(dependencies)
 
         yield started
@@ -156,3 +171,109 @@ def test_a_server_without_a_kind_gets_an_operation_for_each_request(start):
         client.set("seen:17", 1)
         client.set("seen:18", "x" * 100)
     assert server.take() == [("a request of under 64 bytes", True), ("a request of under 256 bytes", True)]
+
+
+_REFUSED_STATEMENTS = pytest.mark.parametrize(
+    ("label", "autocommit"),
+    [("INSERT INTO orders", True), ("INSERT INTO orders", False), ("COMMIT of orders", False)],
+)
+
+
+def insert_order(connection):
+    connection.cursor().execute("INSERT INTO orders VALUES (%s)", [17])
+    connection.commit()
+
+
+def orders_after_a_retry(connection):
+    """The key makes the retry fail if the first attempt has lasted, and wait if that has kept its lock."""
+    insert_order(connection)
+    cursor = connection.cursor()
+    cursor.execute("SELECT id FROM orders")
+    return cursor.fetchall()
+
+
+@_REFUSED_STATEMENTS
+def test_postgresql_refuses_as_in_a_shutdown(start, label, autocommit):
+    server = start("postgresql")
+    login = {"host": "127.0.0.1", "port": server.port, "user": "clerk", "dbname": "books"}
+    with psycopg.connect(**login, autocommit=True, options="-c lock_timeout=10s") as other:
+        other.execute("CREATE TABLE orders (id int PRIMARY KEY)")
+        server.refuse(label)
+        with closing(psycopg.connect(**login, autocommit=autocommit)) as refused:
+            with pytest.raises(psycopg.errors.AdminShutdown):
+                insert_order(refused)
+            assert orders_after_a_retry(other) == [(17,)]
+
+
+@_REFUSED_STATEMENTS
+def test_mysql_refuses_as_in_a_shutdown(start, label, autocommit):
+    server = start("mariadb")
+    login = {"host": "127.0.0.1", "port": server.port, "user": "root", "ssl_disabled": True}
+    with mysql.connector.connect(**login) as other:
+        for statement in ("CREATE DATABASE shop", "USE shop", "CREATE TABLE orders (id int PRIMARY KEY)"):
+            other.cursor().execute(statement)
+        server.refuse(label)
+        with mysql.connector.connect(**login, database="shop", autocommit=autocommit) as refused:
+            with pytest.raises(mysql.connector.OperationalError) as error:
+                insert_order(refused)
+            assert (error.value.errno, error.value.sqlstate) == (errorcode.ER_SERVER_SHUTDOWN, "08S01")
+            assert orders_after_a_retry(other) == [(17,)]
+
+
+@pytest.mark.parametrize(
+    ("label", "write"),
+    [
+        ("INCRBY total", lambda client: client.incr("total")),
+        ("EXEC of total", lambda client: client.pipeline().incr("total").execute()),
+    ],
+)
+def test_redis_refuses_as_while_it_loads(start, label, write):
+    server = start("redis")
+    with redis.Redis(port=server.port, retry=Retry(NoBackoff(), retries=0)) as client:
+        server.refuse(label)
+        with pytest.raises(redis.BusyLoadingError):
+            write(client)
+    with redis.Redis(port=server.port) as other:
+        assert other.get("total") is None
+
+
+def test_mongodb_refuses_as_in_a_shutdown(start):
+    server = start("mongodb")
+    with pymongo.MongoClient("127.0.0.1", server.port) as client:
+        server.refuse("insert orders")
+        with pytest.raises(pymongo.errors.NotPrimaryError) as error:
+            client.shop.orders.insert_one({"_id": 17})
+        assert error.value.details["codeName"] == "ShutdownInProgress"
+        assert client.shop.orders.find_one() is None
+
+
+class Charges(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.server.charges.append(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_response_only(HTTPStatus.CREATED)
+        self.end_headers()
+
+
+@pytest.fixture
+def api():
+    with http.server.HTTPServer(("127.0.0.1", 0), Charges) as server:
+        server.charges = []
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def status_of_charge(port, body):
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as client:
+        client.request("POST", "/v1/charges", body)
+        with client.getresponse() as response:
+            return response.status
+
+
+@pytest.mark.parametrize("body_bytes", [10, 200_000])
+def test_an_api_refuses_as_unavailable(start, api, body_bytes):
+    server = start("http", address=f"localhost:{api.server_port}")
+    server.refuse("POST /v1/charges")
+    assert status_of_charge(server.port, bytes(body_bytes)) == HTTPStatus.SERVICE_UNAVAILABLE
+    assert status_of_charge(server.port, b"again") == HTTPStatus.CREATED
+    assert api.charges == [b"again"]
