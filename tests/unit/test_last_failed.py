@@ -179,10 +179,9 @@ def test_an_earlier_battery_keeps_its_page(paper):
 
 
 def test_each_plan_says_in_the_past_tense_what_it_did():
+    verbs = {"was", "were", "took", "got", "refused", "answered", "left", "closed", "met"}
     for case in plans.every(scenario.load(APP)):
-        assert not case.faults or {"was", "were", "took", "got", "refused", "answered", "left", "closed"} & set(
-            case.does.split()
-        ), case.id
+        assert not case.faults or verbs.intersection(case.does.split()), case.id
 
 
 def test_a_terminal_gets_each_plan_and_the_finding(paper):

@@ -1,0 +1,72 @@
+"""Which outputs count as swept, and what a sweep says of the operations at which it could not aim."""
+
+import pytest
+
+from onceproof.harness.model.scenarios import scenario
+from onceproof.run.episodes.recording import SampleOperations
+from onceproof.run.sweep import reach
+from tests.unit.made_trials import kind, recorded
+from tests.unit.test_trial_names import OF_EPISODES
+
+OUTPUTS = {
+    "placed": {},
+    "api": {"service": True},
+    "seen": {"store": {"name": "dependency", "dependency": "cache", "table": "seen"}},
+}
+WRITES = ("cache: SET seen*", "api: POST /pay*", "Produce to placed*")
+SERVERS = {"placed": "Kafka", "api": "api", "seen": "cache"}
+
+
+@pytest.fixture(scope="module")
+def shop():
+    tables = OF_EPISODES | {
+        "app": {"command": ["true", "{service:api}"]},
+        "outputs": OUTPUTS,
+        "dependencies": {"cache": {"address": "redis://localhost:6379"}},
+    }
+    return scenario.parse({"name": "a", "about": "b", **tables}, where="app.toml")
+
+
+@pytest.mark.parametrize(
+    ("untried", "swept"),
+    [
+        ([], ["placed", "api", "seen"]),
+        (["1: kill before Produce to placed"], ["api", "seen"]),
+        (["1: lose the response to api: POST /pay"], ["placed", "seen"]),
+        (["1: refuse cache: SET seen"], ["placed", "api"]),
+        (["1: take over before cache: SET seen", "1 in a batch: kill before api: POST /pay"], [*SERVERS]),
+        (["1: refuse api: POST /pay; kill before cache: SET seen"], [*SERVERS]),
+    ],
+)
+def test_an_output_is_swept_if_its_server_has_met_the_faults_of_a_load(shop, untried, swept):
+    reasons = dict.fromkeys(untried, "no time")
+    assert reach.swept_outputs(shop, [kind(*WRITES)], reasons) == {output: SERVERS[output] for output in swept}
+
+
+@pytest.mark.parametrize("operation", ["cache: GET seen", "cache: a request of under 32 bytes*", "Produce to other*"])
+def test_an_output_without_a_known_write_is_not_swept(shop, operation):
+    assert reach.swept_outputs(shop, [kind(operation)], {}) == {}
+
+
+def limits(shop, writes=WRITES, **keys):
+    sample = kind(*writes)
+    return list(reach.limits(shop, SampleOperations(of_steps=[sample.operations], **keys), [sample], OUTPUTS))
+
+
+def test_a_sweep_that_has_seen_all_writes_has_no_limits(shop):
+    assert limits(shop, idle=recorded("SELECT FROM outbox")) == []
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ({"why_partial": "a request has failed"}, "no trials after sample 1, since a request has failed"),
+        ({"idle": recorded("DELETE FROM outbox*", "DELETE FROM outbox*")}, "at DELETE FROM outbox, which"),
+        ({"lacks_commits": True}, "no trial aims at the offset commits"),
+        ({"writes": WRITES[:2]}, "no trial aims at the writes to placed"),
+        ({"writes": [*WRITES, "queue: a request of under 32 bytes*"]}, "the labels for queue are coarser"),
+    ],
+)
+def test_each_limit_has_a_sentence(shop, keys, says):
+    [sentence] = limits(shop, **keys)
+    assert says in sentence

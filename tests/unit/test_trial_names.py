@@ -1,0 +1,101 @@
+"""The name of a trial is enough to repeat it, also as a key of the fault `sweep`."""
+
+from pathlib import Path
+from typing import get_args
+
+import pytest
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.plans import trials
+from onceproof.harness.model.plans.trials import Kind, Strike, Trial
+from onceproof.harness.model.scenarios import scenario
+
+SAMPLES = str(Path(__file__).parents[1] / "chaos/dependent/payments.jsonl")
+OF_EPISODES = {"app": {"command": ["true"]}, "inputs": {"payments": {"samples": SAMPLES}}, "outputs": {"paid": {}}}
+KILL = "1: kill before COMMIT of orders"
+
+
+@pytest.mark.parametrize(
+    ("name", "trial"),
+    [
+        (KILL, Trial(0, (Strike("kill-before", "COMMIT of orders"),))),
+        ("10 in a batch: refuse EXEC of a+b #12", Trial(9, (Strike("refuse", "EXEC of a+b", 12),), in_batch=True)),
+        (
+            "7: lose the request api: POST /v1/:id; kill before UPDATE orders #2",
+            Trial(6, (Strike("lose-request", "api: POST /v1/:id"), Strike("kill-before", "UPDATE orders", 2))),
+        ),
+    ],
+)
+def test_a_name_and_its_trial(name, trial):
+    assert trials.parse(name) == trial
+    assert trial.name == name
+
+
+@pytest.mark.parametrize("kind", get_args(Kind))
+def test_each_fault_survives_its_name(kind):
+    targets = ["EndTxn (commit)", "cache: a request of under 1,024 bytes", "INSERT INTO Aufträge", "UPDATE refuse"]
+    made = [Trial(2, (Strike(kind, target, nth),)) for target in targets for nth in (1, 3)]
+    assert [trials.parse(trial.name) for trial in made] == made
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "",
+        "kill before COMMIT",
+        "0: kill before COMMIT",
+        "-1: kill before COMMIT",
+        "1: kill before",
+        "1: explode COMMIT",
+        "1: refuse COMMIT; ",
+        "1: refuse A; refuse B; refuse C",
+        "1: refuse A\nB",
+        pytest.param("9" * 5000 + ": refuse A", id="a huge number"),
+    ],
+)
+def test_a_bad_name_is_refused_with_an_example(name):
+    with pytest.raises(ValueError, match="allowed: the name of a trial") as refused:
+        trials.parse(name)
+    assert len(str(refused.value)) < 200
+
+
+@pytest.mark.parametrize(("server", "target"), [("", "GET a"), ("database", "GET a"), ("cache", "cache: GET a")])
+def test_only_a_declared_server_is_named(server, target):
+    assert trials.target(server, "GET a") == target
+
+
+def sweep_with(keys, tables=OF_EPISODES):
+    fault = {"name": "sweep", "at_s": 0} | keys
+    return scenario.parse({"name": "a", "about": "b", **tables, "faults": [fault]}, where="app.toml").faults[0]
+
+
+def test_the_sweep_spells_its_trials_as_a_run_does():
+    spec = sweep_with({"trial": f"{KILL} #1", "rest": [f"{KILL} #1", f"{KILL} #2"]})
+    assert spec.trial == KILL
+    assert spec.rest == [KILL, f"{KILL} #2"]
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ({"trial": "kill it"}, r"trial: .*'kill it'; allowed: the name of a trial"),
+        ({"trial": "1: refuse A\nB"}, r"trial: .*allowed: the name of a trial"),
+        ({"trial": 7}, r"trial: .*7"),
+        ({"rest": [KILL, "kill it"]}, r"rest.*'kill it'; allowed: the name of a trial"),
+        ({"rest": KILL}, r"rest: .*list"),
+        ({"budget_s": 0}, r"budget_s: .*1"),
+        ({"budget_s": 1e9}, r"budget_s: .*3,?000"),
+        ({"at_s": 3}, r"at_s: the sweep comes before the load"),
+        ({"trail": KILL}, r"trail.*trial"),
+    ],
+)
+def test_a_bad_key_of_the_sweep_gives_one_line(keys, says):
+    with pytest.raises(BadInput, match=rf"^app\.toml: faults\[0\].*{says}") as refused:
+        sweep_with(keys)
+    assert "\n" not in str(refused.value)
+
+
+@pytest.mark.parametrize("app", [{}, {"app": {"command": ["true"]}}])
+def test_the_sweep_needs_samples(app):
+    with pytest.raises(BadInput, match="allowed only for an application whose inputs have `samples`"):
+        sweep_with({}, {"workload": {"name": "copy"}, **app})

@@ -1,0 +1,101 @@
+"""The account of a trial follows from its recorded operations."""
+
+import pytest
+
+from onceproof.harness.episodes import trial_words
+from onceproof.harness.record.events import Moment
+from tests.unit.made_trials import trial_ended
+
+COMMIT = "COMMIT of orders"
+PAY = "api: POST /pay"
+USUAL = [COMMIT, PAY, "OffsetCommit of orders"]
+
+
+@pytest.mark.parametrize(
+    ("fault", "action", "says"),
+    [
+        ("kill before", "withhold", f"killed after `{COMMIT}`, before `{PAY}`"),
+        ("kill after", "keep-response", f"killed after `{PAY}`, before its response came"),
+        ("lose the response to", "drop-response", f"`{PAY}` reached its server, and the response was lost"),
+        ("lose the request", "close", f"`{PAY}` was lost on its way after `{COMMIT}`"),
+        ("refuse", "answer", f"`{PAY}` got an error after `{COMMIT}`"),
+        ("SIGTERM while refusing", "answer", f"it got SIGTERM while `{PAY}` kept failing after `{COMMIT}`"),
+        ("take over before", "hold", f"a second instance took over after `{COMMIT}`, while `{PAY}` waited"),
+    ],
+)
+def test_a_headline_has_the_sample_the_fault_and_the_writes_around_it(fault, action, says):
+    event = trial_ended(f"1: {fault} {PAY}", f"{COMMIT}*", "SELECT FROM stock", f"{PAY}* -> {action}")
+    assert trial_words.headline(event) == f"`OrderPlaced`: {says}"
+
+
+def test_a_sample_without_a_name_in_a_batch():
+    event = trial_ended(f"3 in a batch: kill before {PAY}", f"{PAY}* -> withhold", sample="sample 3")
+    assert trial_words.headline(event) == f"sample 3 in a batch: killed before `{PAY}`"
+
+
+@pytest.mark.parametrize(
+    ("operations", "says"),
+    [
+        ([], "no fault struck"),
+        ([f"{PAY}* -> answer"], f"`{PAY}` got an error"),
+        ([f"{PAY}* -> answer", f"{COMMIT}* -> withhold"], f"`{PAY}` got an error, and then killed before `{COMMIT}`"),
+    ],
+)
+def test_only_the_faults_that_struck_are_told(operations, says):
+    event = trial_ended(f"1: refuse {PAY}; kill before {COMMIT}", *operations)
+    assert trial_words.headline(event) == f"`OrderPlaced`: {says}"
+
+
+def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
+    kill = Moment(at=2.5, says="worker-0 is killed")
+    event = trial_ended(f"1: kill before {PAY}", f"{PAY}* -> withhold", f"{COMMIT}*", moments=[kill])
+    assert trial_words.account(event) == (
+        f"`OrderPlaced`: killed after `{COMMIT}`, before `{PAY}`. Then it sent no further write."
+    )
+
+
+@pytest.mark.parametrize(
+    ("fault", "operations", "sequel"),
+    [
+        (
+            "kill before",
+            [f"{PAY}* -> withhold", "OffsetCommit of orders*"],
+            f"Then it sent `OffsetCommit of orders`. `{PAY}` never reached its server.",
+        ),
+        (
+            "kill before",
+            ["OffsetCommit of orders*", "response 201", f"{PAY}* -> withhold"],
+            "It had committed the offset by then. It had responded to its caller by then. "
+            f"Then it sent no further write. `{PAY}` never reached its server.",
+        ),
+        (
+            "lose the response to",
+            [f"{PAY}* -> drop-response", f"{PAY}*", "OffsetCommit of orders*"],
+            f"Then it sent `{PAY}`, `OffsetCommit of orders`. `{PAY}` arrived more often than without a fault.",
+        ),
+        (
+            "refuse",
+            [f"{PAY}* -> answer", f"{PAY}*", "OffsetCommit of orders*"],
+            f"Then it sent `{PAY}`, `OffsetCommit of orders`.",
+        ),
+    ],
+)
+def test_an_account_tells_what_followed(fault, operations, sequel):
+    event = trial_ended(f"1: {fault} {PAY}", f"{COMMIT}*", *operations, usual=USUAL)
+    assert trial_words.account(event) == f"{trial_words.headline(event)}. {sequel}"
+
+
+@pytest.mark.parametrize(
+    ("action", "lacking"),
+    [("withhold", [PAY]), ("close", [PAY]), ("answer", [PAY]), ("hold", []), ("drop-response", [])],
+)
+def test_a_write_is_lacking_only_if_it_was_never_delivered(action, lacking):
+    event = trial_ended(f"1: refuse {PAY}", f"{PAY}* -> {action}", usual=[PAY])
+    assert trial_words.lacking_writes(event) == lacking
+
+
+@pytest.mark.parametrize(("episodes", "repeated"), [([1], [PAY]), ([1, 2], [])])
+def test_each_episode_may_have_its_writes_and_any_number_of_offset_commits(episodes, repeated):
+    operations = [f"{PAY}*"] * 2 + ["OffsetCommit of orders*"] * 3
+    event = trial_ended(f"1: refuse {PAY}", *operations, usual=USUAL, episodes=episodes)
+    assert trial_words.repeated_writes(event) == repeated
