@@ -31,13 +31,13 @@ def start(tmp_path):
     """Start the dependency `db`."""
     with ExitStack() as held:
 
-        def started(scheme, *options):
+        def started(scheme, *options, failing=()):
             table = PROVIDED if scheme == "postgresql" else servers.dependency(scheme, listening.reserve_port(held))
             if options:
                 table["command"] += options
             found = Dependencies(described({"db": table}), tmp_path, processes.SUPERVISOR, Failures())
             held.enter_context(closing(found)).start()
-            found.connect()
+            found.connect(failing)
             return found
 
         yield started
@@ -185,7 +185,7 @@ def test_a_provided_postgresql_has_each_login_and_survives_a_kill(start, tmp_pat
 
 @pytest.mark.parametrize(("is_widened", "values"), [(False, [b'{"key": "paid:1", "value": "5"}']), (True, [])])
 def test_a_held_write_to_an_output_is_delivered_unless_all_were_held(start, is_widened, values):
-    dependencies = start("redis")
+    dependencies = start("redis", failing=["db"])
     place = Place(name="paid", location="paid", run=SimpleNamespace(dependencies=dependencies))
     output = STORE.open(STORE.params(dependency="db", table="paid"), place)
     held = output.disturb("held", "fault")

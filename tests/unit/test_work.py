@@ -58,6 +58,7 @@ class Standing(Run):
         self._project, self.on_request = None, everything.on_request
         self.on_load = everything.on_load
         self.episodes = None
+        self._operations = None
         self.context = SimpleNamespace(plan=self.plan, names=self.names, created=None, visible=VisibleRows())
         self.context.workers = SimpleNamespace(failures=Failures())
         self.folder, self._command = Path("/nowhere"), ""
