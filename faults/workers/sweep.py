@@ -38,6 +38,7 @@ class SweepSpec(FaultSpec):
     - `budget_s`: the time after which no further trial begins. The likeliest trials come first.
     - `trial`: the name of the only trial to try, as a finding gives it.
     - `rest`: the names of the trials that an earlier run has left. Only these are tried, and those that they uncover.
+      If the program no longer sends the operation of one, all trials of its sample take its place.
     """
 
     awaits_recovery: ClassVar[bool] = True

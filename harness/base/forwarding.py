@@ -29,6 +29,14 @@ class Refused(ConnectionAbortedError):
         self.response = response
 
 
+class Answered(Exception):
+    """A listener raises it to give the client a `response` in place of the target's, on a connection that goes on."""
+
+    def __init__(self, response: bytes) -> None:
+        super().__init__()
+        self.response = response
+
+
 def ignore(_direction: Direction, _data: bytes) -> None:
     """Be the listener of a connection whose bytes nobody reads."""
 
@@ -90,8 +98,11 @@ class Forwarder(socketserver.ThreadingTCPServer):
         with suppress(OSError):
             try:
                 while data := source.recv(1 << 16):
-                    listen(direction, data)
-                    target.sendall(data)
+                    try:
+                        listen(direction, data)
+                        target.sendall(data)
+                    except Answered as answered:
+                        source.sendall(answered.response)
             except Refused as refused:
                 _respond_and_drain(source, refused.response)
         with suppress(OSError):

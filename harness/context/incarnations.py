@@ -47,7 +47,7 @@ class Incarnations:
         self._lock = threading.Lock()
         self._numbers: dict[int, int] = {}
         self._kept_down: set[int] = set()
-        self._released = Counter[int]()  # the starts that faults have asked for
+        self._released = Counter[int]()  # the starts that faults have asked for, or explain
         self._once: set[int] = set()
         self._replaced: list[Child] = []
         self._taken_over: dict[int, set[int]] = {}
@@ -97,6 +97,10 @@ class Incarnations:
         if not self.process(worker).running and not self._stopping:
             self._released[worker] += 1
             self._processes.starter.submit(self._start, worker).result()
+
+    def forget_restarts(self) -> None:
+        """Count the restarts anew, since a fault is over from which the workers have recovered."""
+        self._released = Counter(self._numbers)
 
     def leave(self, worker: int) -> None:
         """Ask a worker to end after its transaction and so to leave its group; its next incarnation rejoins it."""

@@ -133,11 +133,13 @@ class Coverage(documents.Model):
     - `tried`: the names of the trials whose faults have all struck.
     - `untried`: the reason for each other trial, by its name.
     - `swept`: the server of each output whose writes have all met a kill, a lost response and an error.
+    - `failed`: the name of the trial that has not passed, with which `--last-failed` begins; empty if there is none.
     """
 
     tried: list[str] = Field(default=[])
     untried: dict[str, str] = Field(default={})
     swept: dict[str, str] = Field(default={})
+    failed: str = ""
 
     @property
     def says(self) -> str:

@@ -109,7 +109,7 @@ class Nemesis:
     def await_sweep(self) -> None:
         """Wait until the sweep has ended, which has deadlines of its own and ends if the workers fail."""
         for planned in (planned for planned in self._context.plan.faults if planned.traits.sweeps):
-            until(f"fault {planned.id} to end", self._ended[planned.id].is_set, deadline_s=_SWEEP_S)
+            until("the sweep to end", self._ended[planned.id].is_set, deadline_s=_SWEEP_S)
 
     def start(self) -> None:
         """Start the other faults. The plan's times (`at_s`) count from this call."""

@@ -64,8 +64,8 @@ class Trials:
 def cause_of(event: TrialEnded, difference: Difference | SharedDifference) -> Cause:
     """Return the cause of a difference that a trial has left."""
     kinds = [strike.kind for strike in trials.parse(event.trial).strikes[: len(event.hits)]]
-    if isinstance(difference, SharedDifference):
-        is_surplus = difference.went_too_far
+    if isinstance(difference, SharedDifference):  # steps may move a total both ways, so its sign tells nothing
+        is_surplus = bool(trial_words.repeated_writes(event)) and not trial_words.lacking_writes(event)
     else:
         is_surplus = difference.is_repeat or difference.cls == "duplicate"
     cause = OTHER

@@ -7,9 +7,9 @@ import threading
 import time
 from collections.abc import Callable
 
-from onceproof.harness.base.forwarding import Direction, Listener, Refused
+from onceproof.harness.base.forwarding import Answered, Direction, Listener, Refused
 from onceproof.harness.context.operations.coarse import CoarseReader
-from onceproof.harness.context.operations.operation import Operation, OperationReader, Recorded, Refusing
+from onceproof.harness.context.operations.operation import FailingStatements, Operation, OperationReader, Recorded, Refusing
 from onceproof.harness.context.operations.trap import AT_RESPONSE, Trap
 
 _IN_FLIGHT_S = 0.05  # for the responses to earlier requests of a connection
@@ -81,7 +81,7 @@ class _Connection:
     def listen(self, direction: Direction, data: bytes) -> None:
         operations = self._read(direction, data)
         if operations and (trap := self._take(operations, self._worker)):
-            self._act_on_request(trap)
+            self._act_on_request(trap, operations)
         elif direction == "response" and (trap := self._awaiting_response):
             self._awaiting_response = None
             self._act_on_response(trap)
@@ -94,7 +94,7 @@ class _Connection:
                 self._reader = CoarseReader()
                 return list(self._reader.read(direction, data))
 
-    def _act_on_request(self, trap: Trap) -> None:
+    def _act_on_request(self, trap: Trap, operations: list[Operation]) -> None:
         if trap.action in (*AT_RESPONSE, "answer"):
             time.sleep(_IN_FLIGHT_S)
         if trap.action in AT_RESPONSE:
@@ -104,10 +104,17 @@ class _Connection:
             return
         if trap.action in ("hold", "withhold"):
             trap.ended.wait()  # whoever has set it ends it
-        if trap.action == "answer" and isinstance(self._reader, Refusing):
-            raise Refused(self._reader.refusal())
+        if trap.action == "answer":
+            self._answer(operations)
         if trap.action not in ("watch", "hold"):
             raise ConnectionAbortedError
+
+    def _answer(self, operations: list[Operation]) -> None:
+        is_one_statement = len(operations) == 1 and operations[0].is_uncommitted
+        if is_one_statement and isinstance(self._reader, FailingStatements):
+            raise Answered(self._reader.statement_error())
+        if isinstance(self._reader, Refusing):
+            raise Refused(self._reader.refusal())
 
     def _act_on_response(self, trap: Trap) -> None:
         time.sleep(_IN_FLIGHT_S)  # for the server to carry out all that was sent together

@@ -50,5 +50,14 @@ class Refusing(Protocol):
         ...
 
 
+@runtime_checkable
+class FailingStatements(Protocol):
+    """A reader whose server can fail one uncommitted operation, and leave its transaction open."""
+
+    def statement_error(self) -> bytes:
+        """Return such a response to the last request."""
+        ...
+
+
 class UnreadableProtocol(ValueError):
     """The bytes are encrypted, compressed, or of another protocol."""

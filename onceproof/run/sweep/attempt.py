@@ -81,7 +81,7 @@ class Attempt:
             bench.await_commits()  # or else earlier steps would come again
         self._tools.operations.take_new()
         self._tools.operations.note_senders(self._kind.operations)
-        self._tools.crew.moments.clear()
+        self._tools.crew.begin_trial()
         try:
             self._send_under_faults()
             self._until("the instances to be back", self._tools.crew.away)
@@ -207,7 +207,7 @@ class Attempt:
     def _gap_s(self) -> float:
         """A program that has not yet gone on from the operation of the last fault may only be backing off."""
         self._take_operations()
-        if not self.hits:
+        if not self.hits or self._trial.strikes[-1].kind == "kill-after":
             return self._pause_s
         usual = list(map(target_of, self._kind.writes))
         struck = self._trial.strikes[len(self.hits) - 1].target

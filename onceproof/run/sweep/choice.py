@@ -30,6 +30,7 @@ _RANK_OF_SECOND_FAULTS = 3
 _RANK_OF_READS = 5
 _RANK_OF_BATCHES = 8
 _LATER_ON_KAFKA = 5  # its clients retry by themselves, so a program hardly notices
+_LATER_IF_MET = 9  # for a fault that the same operation of another kind has met, which is mostly the same code
 _TAKING_EFFECT = (None, "hold", *AT_RESPONSE)
 _WITH_SECOND_FAULT: tuple[Kind, ...] = ("kill-before", "kill-after", "lose-response", "lose-request", "refuse")
 
@@ -41,6 +42,7 @@ class Choice:
         self._waiting: list[tuple[int, int, Trial]] = []
         self._numbers = count()
         self._known: set[Trial] = set()
+        self._first_kinds: dict[tuple[Kind, str, Operation], int] = {}
         self._killed_after: dict[int, set[_Written]] = {}
 
     def __len__(self) -> int:
@@ -65,7 +67,10 @@ class Choice:
         def add(fault: Kind, recorded: Recorded, rank: int | None = None) -> None:
             strike = Strike(fault, target_of(recorded), numbers[recorded])
             is_unlikely = not recorded.server and fault in ("lose-request", "refuse", "take-over")
-            self.add(Trial(kind.step, (strike,)), (rank or _RANKS[fault]) + _LATER_ON_KAFKA * is_unlikely)
+            first_step = self._first_kinds.setdefault((fault, recorded.server, recorded.operation), kind.step)
+            is_met = first_step != kind.step and fault != "kill-before"  # what a redelivery does depends on the kind
+            delay = _LATER_ON_KAFKA * is_unlikely + _LATER_IF_MET * is_met
+            self.add(Trial(kind.step, (strike,)), (rank or _RANKS[fault]) + delay)
 
         for index, recorded in enumerate(operations):
             if not recorded.operation.is_write:

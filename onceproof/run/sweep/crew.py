@@ -122,6 +122,11 @@ class Crew:
             for worker in self.running:
                 self._instances.thaw(worker)
 
+    def begin_trial(self) -> None:
+        """Forget the earlier trials. A program may well end at each error that they have given it."""
+        self.moments.clear()
+        self._incarnations.forget_restarts()
+
     def note(self, says: str) -> None:
         """Add a moment."""
         self.moments.append(Moment(at=time.monotonic(), says=says))

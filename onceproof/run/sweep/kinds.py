@@ -1,7 +1,7 @@
 """Samples that cause the same operations are of one kind, and the sweep tries one sample of each kind."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from onceproof.harness.base.grouping import grouped
@@ -54,23 +54,27 @@ def kinds_of(
 
 
 def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
-    """Return the route of a request, or a word that only the samples of this kind have in a field."""
+    """Return the route of a request, or the word of this kind in a field in which all samples have one.
+
+    A word that no other kind has is preferred.
+    """
     sample = renaming.steps[step]
     if sample.call is not None:
         return sample.call.name
-    others = set(range(len(renaming.steps))).difference(alike)
-    telling = set.intersection(*(_words(renaming, [index]) for index in alike)) - _words(renaming, others)
-    fields_of_others = [{path for path, _ in _words(renaming, [index])} for index in others]
-    in_order = (field for field in list_fields(sample.record) if isinstance(field[1], str) and field in telling)
-    named = (word for path, word in in_order if others and all(path in paths for paths in fields_of_others))
-    return next(named, f"sample {step + 1}")
+    own = [_words(renaming, index) for index in alike]
+    others = [_words(renaming, index) for index in range(len(renaming.steps)) if index not in alike]
+    candidates = []
+    for path, word in _words(renaming, step).items():
+        of_others = [words.get(path) for words in others]
+        if all(words.get(path) == word for words in own) and None not in of_others and set(of_others) - {word}:
+            candidates.append((word in of_others, len(candidates), word))
+    return min(candidates)[-1] if candidates else f"sample {step + 1}"
 
 
-def _words(renaming: Renaming, steps: Iterable[int]) -> set[tuple[str, str]]:
-    samples = (renaming.steps[step] for step in steps)
+def _words(renaming: Renaming, step: int) -> dict[str, str]:
+    sample = renaming.steps[step]
     return {
-        (path, value)
-        for sample in samples
+        path: value
         for path, value in list_fields(sample.record)
         if isinstance(value, str) and _is_word(value) and (sample.source, path) not in renaming.fields
     }

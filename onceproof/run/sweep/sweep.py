@@ -67,7 +67,7 @@ class Sweep:
         hung = ""
         with watch.following(), closing(self._operations):
             try:
-                why_ended = self._prepare([only] if only else rest) or self._try_all(budget_s, is_whole=not only)
+                why_ended = self._prepare(only, rest) or self._try_all(budget_s, is_whole=not only)
             except DiffersWithoutFault:
                 why_ended = "an episode has differed without a fault"
             except WorkloadError:
@@ -81,7 +81,7 @@ class Sweep:
         self._end(fault.id, why_ended, is_whole=not only)
         missing = f"its trial was not tried: {self._untried.get(only, why_ended)}" if only and not self._tried else None
         watch.fired()
-        watch.record("the sweep", missing=missing, hung=hung, recovered=False)
+        watch.record(counted(len(self._tried), "trial"), missing=missing, hung=hung, recovered=False)
         if self._context.plan.has_load:
             tools.crew.start_spares()
 
@@ -100,8 +100,8 @@ class Sweep:
             check=check,
         )
 
-    def _prepare(self, named: Sequence[str]) -> str:
-        """Record the operations and choose the trials, unless some are `named`. Return why there can be none."""
+    def _prepare(self, only: str, rest: Sequence[str]) -> str:
+        """Record the operations and choose the trials, unless some are named. Return why there can be none."""
         bench = self._tools.bench
         tracker = self._context.workers.tracker
         if tracker and tracker.profile.usual_interval_s > _COMMIT_S_MAX:
@@ -111,10 +111,10 @@ class Sweep:
         renaming = self._episodes.renaming
         for kind in kinds_of(renaming, self._recorded.of_steps, bench.standard, self._episodes.promises):
             self._kinds[kind.step] = kind
-        if named:
-            return self._choose(list(map(trials.parse, named)))
-        for kind in self._kinds.values():
-            self._choice.add_single_faults(kind, can_take_over=list(map(self._can_take_over, kind.operations)))
+        if only or rest:
+            return self._choose(list(map(trials.parse, [only] if only else rest)), may_replace=not only)
+        for kind in sorted(self._kinds.values(), key=lambda kind: -len(kind.writes)):
+            self._add_single_faults(kind)
         if busiest := max(self._batched_kinds(), key=lambda kind: len(kind.writes), default=None):
             calm = Attempt(self._tools, busiest, Trial(busiest.step, (), in_batch=True))
             calm.execute()
@@ -140,15 +140,23 @@ class Sweep:
         if bench.outcome.differences:
             raise DiffersWithoutFault
 
-    def _choose(self, named: Sequence[Trial]) -> str:
+    def _choose(self, named: Sequence[Trial], *, may_replace: bool) -> str:
+        """A fix may have removed the operation of a trial. All trials of its sample then take its place."""
         of_steps = self._recorded.of_steps
         for trial in named:
             if trial.step >= len(of_steps):
                 return f"there is no sample {trial.step + 1} with recorded operations"
             unnamed = SampleKind(step=trial.step, name=f"sample {trial.step + 1}", operations=of_steps[trial.step])
-            self._choice.know(self._kinds.setdefault(trial.step, unnamed))
-            self._choice.add(trial)
+            kind = self._kinds.setdefault(trial.step, unnamed)
+            self._choice.know(kind)
+            if may_replace and trial.strikes[0].target not in map(target_of, kind.operations):
+                self._add_single_faults(kind)
+            else:
+                self._choice.add(trial)
         return ""
+
+    def _add_single_faults(self, kind: SampleKind) -> None:
+        self._choice.add_single_faults(kind, can_take_over=list(map(self._can_take_over, kind.operations)))
 
     def _batched_kinds(self) -> Iterator[SampleKind]:
         return (kind for kind in self._kinds.values() if kind.writes and not self._tools.bench.is_call(kind.step))

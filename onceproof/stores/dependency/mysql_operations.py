@@ -18,6 +18,7 @@ _NEW_SESSION = (b"\x11", b"\x1f")  # another user, and a reset of the connection
 _NO_ATTRIBUTES = b"\x00\x01"
 _LAST_PREPARED = b"\xff" * 4  # MariaDB executes a statement without waiting for its id
 _SHUTDOWN = b"\xff" + (1053).to_bytes(2, "little") + b"#08S01Server shutdown in progress"
+_LOCK_TIMEOUT = b"\xff" + (1205).to_bytes(2, "little") + b"#HY000Lock wait timeout exceeded; try restarting transaction"
 _NOT_POSTGRESQL = re.compile(
     r"""`[^`]*`|/\*.*?\*/|(?:#|--\s)[^\n]*|'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+\"""", re.DOTALL
 )
@@ -46,7 +47,11 @@ class MySqlReader:
 
     def refusal(self) -> bytes:
         """Return the error of a server that is shutting down, which also rolls the transaction back."""
-        return len(_SHUTDOWN).to_bytes(3, "little") + b"\x01" + _SHUTDOWN
+        return _as_response(_SHUTDOWN)
+
+    def statement_error(self) -> bytes:
+        """Return the end of a wait for a lock, after which InnoDB rolls back only that statement."""
+        return _as_response(_LOCK_TIMEOUT)
 
     def _executed_by(self, packet: bytes) -> bytes:
         payload = packet[_HEADER_BYTES:]
@@ -68,6 +73,10 @@ class MySqlReader:
         elif command in _NEW_SESSION:
             self._session = SqlSession()
         return b""
+
+
+def _as_response(payload: bytes) -> bytes:
+    return len(payload).to_bytes(3, "little") + b"\x01" + payload
 
 
 def _size_of(data: bytearray) -> int | None:

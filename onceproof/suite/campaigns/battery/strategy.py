@@ -21,7 +21,7 @@ from onceproof.harness.cluster.lane_share import WORKER_LANES
 from onceproof.harness.episodes import trial_words
 from onceproof.harness.model.plans.cases import Observed
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.record.campaign import CampaignRecord, Habits, SkippedBy
+from onceproof.harness.record.campaign import CampaignRecord, Coverage, Habits, SkippedBy
 from onceproof.harness.record.events import MembersRemoved, SweepEnded, TrialEnded
 from onceproof.run.episodes.lookout import CALM_S, Steering
 from onceproof.run.run import Run
@@ -254,6 +254,8 @@ class BatteryStrategy:
         record.repeats = self._repeats
         if record.seed == last.seed:
             record.seeds = dict(last.seeds)
+        if last.coverage and not record.coverage:
+            record.coverage = Coverage(failed=last.coverage.failed)
         for plan, outcome in last.outcomes.items():
             if plan in self._repeats:
                 self.journal.know([Outcome(case=plan)])
@@ -303,9 +305,10 @@ class BatteryStrategy:
         return on_release(self._description.under(case), self._loaded.cluster.version)
 
     def _as_swept(self, sweep: Case) -> Case:
-        coverage = self.journal.record.coverage
-        rest = {"rest": coverage.left_for_time} if coverage and coverage.left_for_time else {}
-        return sweeping.with_keys(sweep, (sweep.quick or {} if self._quick else {}) | rest)
+        coverage = self.journal.record.coverage or Coverage()
+        rest = [coverage.failed] if coverage.failed else coverage.left_for_time
+        keys = (sweep.quick or {}) if self._quick else {}
+        return sweeping.with_keys(sweep, keys | ({"rest": rest} if rest else {}))
 
     def _skips(self, case: Case, by: SkippedBy, why: str) -> bool:
         self.journal.know([Outcome(case=case.id, status="skipped", skipped_by=by, says=[why])] if why else ())
@@ -336,6 +339,7 @@ class BatteryStrategy:
             alone = self._scenario_of(sweeping.with_keys(self._plans[SWEEP], {"trial": trial.trial}))
             outcome.command = self._campaign.runner.repeat_command(alone, finished.results.seed)
             outcome.trial = trial_words.headline(trial)
+            record.coverage = (record.coverage or Coverage()).model_copy(update={"failed": trial.trial})
         elif not (self._only or events.first(TrialEnded)):
             return self._without_trials(outcome, events.first(SweepEnded))
         if self._quick and record.coverage and outcome.status == "passed":
