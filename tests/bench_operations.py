@@ -15,7 +15,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
@@ -34,6 +34,7 @@ from onceproof.harness.model.pipelines.names import Names
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import apis
+from onceproof.harness.record.events import Finished
 from onceproof.harness.record.history import History
 from onceproof.run import wire
 from onceproof.run.monitor import Monitor
@@ -161,6 +162,19 @@ def context_of(producer: Producer, folder: Path) -> FaultContext:
     return context
 
 
+@contextmanager
+def fault_waiting(context: FaultContext) -> Iterator[None]:
+    """Let a thread wait for an event during a block, as that of a fault does for most of a run."""
+    wait = partial(context.wait, "the end of the load", Finished, deadline_s=context.patient(DEADLINE_S))
+    thread = threading.Thread(target=wait, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        context.history.append("generator", Finished(records=0))
+        thread.join(DEADLINE_S)
+
+
 def follow(producer: Producer, size: int, folder: Path) -> tuple[float, float]:
     """Return the CPU seconds of all threads until every request is followed, and those of storing the table then."""
     context = context_of(producer, folder)
@@ -176,7 +190,7 @@ def follow(producer: Producer, size: int, folder: Path) -> tuple[float, float]:
 
         context.cluster.put_wire = put_wire
         wire.start(context, lambda event: event["event"] == "closed" and is_closed.set())
-        with closing(context.cluster.wire) as client:
+        with closing(context.cluster.wire) as client, fault_waiting(context):
             tracking.started(0, 1)
             began_s = time.process_time()
             client.report([])
