@@ -12,7 +12,7 @@ import json
 import sqlite3
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from pickle import dumps, loads
@@ -25,6 +25,8 @@ from onceproof.harness.record import apis
 from onceproof.harness.record.tables import REQUESTS, write_rows
 
 _ASKED_MAX = 3
+_ROWS_IN_MEMORY = 200
+_NESTED = (dict, list)
 _REPORTED = ("request", "response")
 # What the request proxy reports of a request that waits at a phase of its transaction.
 AT_PHASES = ("stopped", "went-on")
@@ -38,7 +40,9 @@ class Journal:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._rows = spilled.temporary(self, "requests (at REAL, request BLOB, answered REAL, response BLOB)")
-        self._waiting: dict[tuple[str, int, int], int | None] = {}
+        self._stored = 0
+        self._recent: list[list[Any]] = []  # the rows after those that are stored
+        self._waiting: dict[tuple[str, int, int], int] = {}  # the number of each one's row, from 1
         self._error: sqlite3.Error | None = None
         self.transactional_ids: set[str] = set()  # those that a worker has initialised
 
@@ -55,26 +59,44 @@ class Journal:
 
     def _add(self, event: Mapping[str, Any]) -> None:
         if event["event"] == "request":
-            added = self._rows.execute("INSERT INTO requests VALUES (?, ?, NULL, NULL)", (event["at"], dumps(event)))
-            if event["api"] == apis.INIT_PRODUCER_ID and (name := event["body"].get("transactionalId")):
-                self.transactional_ids.add(name)
-            if is_answered(event):
-                self._waiting[_key(event)] = added.lastrowid
-        elif row := self._waiting.pop(_key(event), None):
-            answer = event["at"], dumps(event["body"]), row
-            self._rows.execute("UPDATE requests SET answered = ?, response = ? WHERE rowid = ?", answer)
+            self._add_request(event)
+        elif row := self._waiting.pop(request_key(event), None):
+            answer = event["at"], dumps(event["body"])
+            if row > self._stored:
+                self._recent[row - self._stored - 1][2:] = answer
+            else:
+                self._rows.execute("UPDATE requests SET answered = ?, response = ? WHERE rowid = ?", (*answer, row))
+
+    def _add_request(self, event: Mapping[str, Any]) -> None:
+        self._recent.append([event["at"], dumps(event), None, None])
+        if event["api"] == apis.INIT_PRODUCER_ID and (name := event["body"].get("transactionalId")):
+            self.transactional_ids.add(name)
+        if is_answered(event):
+            self._waiting[request_key(event)] = self._stored + len(self._recent)
+        if len(self._recent) >= _ROWS_IN_MEMORY:
+            self._store_recent()
+
+    def _store_recent(self) -> None:
+        rows = self._recent
+        self._recent = []
+        self._stored += len(rows)
+        try:
+            spilled.insert(self._rows, "requests", rows)
+        except sqlite3.Error as error:
+            self._error = error
 
     def write(self, target: Path, names: Mapping[str, str]) -> int:
         """Write the table of all requests so far; return their number. Raises HarnessError if some were not kept.
 
         `names` maps the ids of topics to their names. Newer versions of requests have only the id.
         """
-        if self._error:
-            raise HarnessError(
-                f"the requests could not be kept in a temporary file (TMPDIR): {self._error}; set TMPDIR to a "
-                "writable folder with free space"
-            )
         with self._lock:
+            self._store_recent()
+            if self._error:
+                raise HarnessError(
+                    f"the requests could not be kept in a temporary file (TMPDIR): {self._error}; set TMPDIR to a "
+                    "writable folder with free space"
+                )
             rows = self._rows.execute("SELECT request, answered, response FROM requests ORDER BY at, rowid")
             return write_rows((_row(names, *each) for each in rows), REQUESTS, target)
 
@@ -100,15 +122,23 @@ def _row(names: Mapping[str, str], request: bytes, answered: float | None, respo
 
 def named(body: Any, names: Mapping[str, str]) -> Any:
     """Return a body in which whatever has the id of a topic has its name as well."""
+    return _named(body, names, set()) if isinstance(body, _NESTED) else body
+
+
+def _named(body: dict[str, Any] | list[Any], names: Mapping[str, str], unknown: set[str]) -> Any:
+    """Return a copy with the names, and add the ids that have none to `unknown`."""
     if isinstance(body, list):
-        return [named(each, names) for each in body]
-    if not isinstance(body, dict):
-        return body
-    whole = {key: named(each, names) for key, each in body.items()}
-    known = names.get(whole.get("topicId", ""))
-    if known is None:
-        return whole
-    return {**whole, **({"topic": known} if "partition" in whole else {"name": known})}
+        return [_named(each, names, unknown) if type(each) in _NESTED else each for each in body]
+    whole = body.copy()
+    for key, each in body.items():
+        if type(each) in _NESTED and each:
+            whole[key] = _named(each, names, unknown)
+    topic_id = body.get("topicId", "")
+    if topic_id in names:
+        whole["topic" if "partition" in body else "name"] = names[topic_id]
+    elif topic_id:
+        unknown.add(topic_id)
+    return whole
 
 
 class TopicNames:
@@ -124,23 +154,17 @@ class TopicNames:
 
     def named(self, body: Any) -> Any:
         """Return a body as the function `named` does. An id that stays unknown is asked for three times."""
-        if not (ids := set(_ids(body))):
-            return body
-        new = {each for each in ids if each not in self._names and self._unknown[each] < _ASKED_MAX}
-        if new:
-            self._unknown.update(new)
-            with suppress(HarnessError):
-                self._names = self._ask()
+        unknown: set[str] = set()
+        whole = _named(body, self._names, unknown) if isinstance(body, _NESTED) else body
+        new = [each for each in unknown if self._unknown[each] < _ASKED_MAX]
+        if not new:
+            return whole
+        self._unknown.update(new)
+        with suppress(HarnessError):
+            self._names = self._ask()
         return named(body, self._names)
 
 
-def _ids(body: Any) -> Iterator[str]:
-    """Yield the ids of topics in a body."""
-    for each in body.values() if isinstance(body, dict) else body if isinstance(body, list) else ():
-        yield from _ids(each)
-    if isinstance(body, dict) and body.get("topicId"):
-        yield body["topicId"]
-
-
-def _key(event: Mapping[str, Any]) -> tuple[str, int, int]:
+def request_key(event: Mapping[str, Any]) -> tuple[str, int, int]:
+    """Return what a request and its response have in common, and no other request that is waiting."""
     return event["link"], event["connection"], event["correlation"]

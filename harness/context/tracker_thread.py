@@ -1,18 +1,21 @@
 """Gives a transaction tracker what the request proxy reports, in a thread of its own."""
 
+import queue
+import threading
 import time
 from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context.journal import AT_PHASES, is_answered
+from onceproof.harness.context.journal import AT_PHASES, is_answered, request_key
 from onceproof.harness.record.transaction_tracker import Emit, Read, TransactionTracker, Ways
 
 _CLOSES_S = 10.0
+_Step = tuple[Callable[..., object], tuple[Any, ...]]  # a function and its arguments
 
 
 class TrackerThread:
@@ -38,23 +41,26 @@ class TrackerThread:
         self.tracker = TransactionTracker(
             read=read, emit=emit, transactional=transactional, commits=commits, produces=produces, ways=ways
         )
-        self._requests: dict[tuple[str, int, int], tuple[Mapping[str, Any], Any]] = {}
-        self._steps = ThreadPoolExecutor(max_workers=1, thread_name_prefix="transaction tracker")
+        self._requests: dict[tuple[str, int, int], tuple[dict[str, Any], Any]] = {}
+        # An executor's future for each event would cost as much as following the event.
+        self._steps: queue.SimpleQueue[_Step | None] = queue.SimpleQueue()
+        self._thread = threading.Thread(target=self._run, name="transaction tracker", daemon=True)
+        self._lock = threading.Lock()
+        self._is_closed = False
 
     def on_event(self, event: Mapping[str, Any]) -> None:
         """Take an event of the request proxy."""
-        key = event["link"], event["connection"], event.get("correlation", -1)
-        if event["event"] == "request":
-            self._put(lambda: self._on_request(key, {**event, "worker": topology.worker_of_link(event["link"])}))
-        elif event["event"] == "response":
-            self._put(lambda: self._on_response(key, event))
-        elif event["event"] == "closed":
-            self._put(lambda: self.tracker.closed(event))
-        elif event["event"] == "asked":
+        kind = event["event"]
+        if kind == "request":
+            self._put(self._on_request, event)
+        elif kind == "response":
+            self._put(self._on_response, event)
+        elif kind == "closed":
+            self._put(self.tracker.closed, event)
+        elif kind == "asked":
             self._put(lambda: self.tracker.on_asked(event["api"], event["topics"]))
-        elif event["event"] in AT_PHASES:
-            worker = topology.worker_of_link(event["link"])
-            self._put(lambda: self.tracker.stopped(worker, event))
+        elif kind in AT_PHASES:
+            self._put(self.tracker.stopped, topology.worker_of_link(event["link"]), event)
 
     def started(self, worker: int, incarnation: int) -> None:
         """Note that a process of a worker is about to be started."""
@@ -77,35 +83,60 @@ class TrackerThread:
 
         def closed() -> bool:
             settle()
-            return self._steps.submit(self.tracker.closed_all).result()
+            return self._in_turn(self.tracker.closed_all)
 
         with suppress(DeadlineError):
             until("the connections of the instances to be closed", closed, deadline_s=_CLOSES_S)
         self._put(lambda: self.tracker.finish(time.monotonic()))
-        self._steps.submit(lambda: None).result()
+        self._in_turn(lambda: True)
 
     def close(self) -> None:
         """Tell what is left, and end. This call is idempotent."""
-        self._steps.shutdown()
+        with self._lock:
+            self._is_closed = True
+            self._steps.put(None)
+        if self._thread.is_alive():
+            self._thread.join()
 
-    def _on_request(self, key: tuple[str, int, int], event: Mapping[str, Any]) -> None:
-        request = {**event, "body": self._named(event["body"])}
+    def _on_request(self, event: Mapping[str, Any]) -> None:
+        request = {**event, "worker": topology.worker_of_link(event["link"]), "body": self._named(event["body"])}
         transaction = self.tracker.on_request(request, request["body"])
         if is_answered(event):
-            self._requests[key] = request, transaction
+            self._requests[request_key(event)] = request, transaction
 
-    def _on_response(self, key: tuple[str, int, int], event: Mapping[str, Any]) -> None:
-        if known := self._requests.pop(key, None):
+    def _on_response(self, event: Mapping[str, Any]) -> None:
+        if known := self._requests.pop(request_key(event), None):
             request, transaction = known
-            response = self._named(event["body"])
-            self.tracker.on_response({**request, "answered": event["at"]}, request["body"], response, transaction)
+            request["answered"] = event["at"]
+            self.tracker.on_response(request, request["body"], self._named(event["body"]), transaction)
 
-    def _put(self, step: Callable[[], None]) -> None:
-        def guarded() -> None:
+    def _in_turn(self, question: Callable[[], bool]) -> bool:
+        """Return what the thread answers after all earlier steps. Raises RuntimeError if it is closed."""
+        answer: Future[bool] = Future()
+
+        def ask() -> None:
             try:
-                step()
+                answer.set_result(question())
+            except Exception as error:
+                answer.set_exception(error)
+
+        if not self._put(ask):
+            raise RuntimeError("the transaction tracker is closed")
+        return answer.result()
+
+    def _put(self, function: Callable[..., object], *arguments: Any) -> bool:
+        """Let the thread call a function. Returns False if it is closed, since what happens then is not judged."""
+        with self._lock:
+            if self._is_closed:
+                return False
+            if self._thread.ident is None:
+                self._thread.start()
+            self._steps.put((function, arguments))
+        return True
+
+    def _run(self) -> None:
+        for function, arguments in iter(self._steps.get, None):
+            try:
+                function(*arguments)
             except Exception as error:
                 self._failed(f"the requests of the instances cannot be followed: {type(error).__name__}: {error}")
-
-        with suppress(RuntimeError):  # it is closed: what happens now is not judged
-            self._steps.submit(guarded)
