@@ -12,9 +12,12 @@ import queue
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, BinaryIO, Literal
+from io import BufferedReader
+from typing import Any, Literal
+
+from pydantic_core import from_json
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
@@ -37,6 +40,8 @@ _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0
 _ANSWER_DEADLINE_S = 15.0
 _CLOCK_MARGIN_S = 0.0001
+_READ_EVERY_S = 0.001  # at most, since waking the threads for a single line costs more than following it
+_READ_BYTES_MAX = 1 << 16
 
 
 class Wire:
@@ -168,8 +173,8 @@ class Wire:
 
     def _read(self) -> None:
         try:
-            for line in self._lines:
-                event = json.loads(line)
+            for line in _in_batches(self._lines):
+                event = from_json(line)  # speed: it takes a third of the time of `json.loads`
                 if event["event"] in ("done", "refused"):
                     self._answers.put(event)
                 else:
@@ -178,7 +183,18 @@ class Wire:
             pass  # the connection was closed
 
 
-def _connected(port: int) -> tuple[socket.socket, BinaryIO]:
+def _in_batches(stream: BufferedReader) -> Iterator[bytes]:
+    """Yield the lines of a stream. One that follows a silence comes at once, and any other at most 1 ms late."""
+    incomplete = b""
+    while received := stream.read1(_READ_BYTES_MAX):
+        next_read_at = time.monotonic() + _READ_EVERY_S
+        *lines, incomplete = (incomplete + received).split(b"\n")
+        yield from lines
+        if (early_s := next_read_at - time.monotonic()) > 0:
+            time.sleep(early_s)
+
+
+def _connected(port: int) -> tuple[socket.socket, BufferedReader]:
     """Connect and wait for an answer, since Docker accepts connections for a container that has not started yet."""
     connection = socket.create_connection(("127.0.0.1", port), timeout=_CONNECTED_DEADLINE_S)
     lines = connection.makefile("rb")
