@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -111,7 +111,7 @@ class Instances(WorkerSet):
             named=topics.named,
             failed=self.failures.crashes.append,
             transactional=self._pipeline.claim.transactional,
-            ways=self._ways,
+            ways=cache(self._ways),
         )
         self.on_next: set[int] = set()  # the workers whose further incarnations run the next version
         self._given = copy.copy(self._names)  # a run may learn another group than the one that it hands out

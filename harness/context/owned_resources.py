@@ -118,7 +118,9 @@ class OwnedResources:
         if api == _CREATE_TOPICS and not body.get("validateOnly"):
             self.add(each["name"] for each in body.get("topics", ()))
         elif api == _PRODUCE and self._creations is None:
-            self.add(each.get("topic") or each.get("topicId", "") for each in body.get("batches", ()))
+            written = {each.get("topic") or each.get("topicId", "") for each in body.get("batches", ())}
+            if not written <= self._named:
+                self.add(written)
 
     def topics(self, admin: Admin) -> set[str]:
         """Return the names of the run's topics that exist now."""

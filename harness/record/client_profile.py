@@ -52,6 +52,8 @@ class ClientProfile:
 
     def on_request(self, worker: int, api: int, body: Body) -> None:
         """Take a request of a worker."""
+        if api == apis.PRODUCE:  # speed: it shows none of these, and is the most frequent one
+            return
         self.session_timeout_s = max(self.session_timeout_s, body.get("sessionTimeoutMs", 0) / 1000)
         self.session_setting = _SESSION_SETTINGS.get(api, self.session_setting)
         self.rebalance_timeout_s = max(self.rebalance_timeout_s, body.get("rebalanceTimeoutMs", 0) / 1000)

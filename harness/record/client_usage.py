@@ -38,11 +38,11 @@ class ClientUsage:
 
     def on_request(self, connection: Hashable, api: int, body: Body) -> None:
         """Take a request."""
-        topics = set[str]()
         if api == apis.PRODUCE:
-            topics = {each.get("topic", "") for each in body.get("batches", ())} - {""}
-            self.written |= topics
-        elif api == apis.FETCH:
+            self._on_produce(body)
+            return
+        topics = set[str]()
+        if api == apis.FETCH:
             topics = {topic for (topic, _), _ in partition_entries(body)}
             self.fetching |= {(connection, each) for each in topics}
         elif api in (apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT):
@@ -53,6 +53,14 @@ class ClientUsage:
             topics, self.consumes = _subscription(body), True
             self.subscribed |= topics
         self.on_metadata(topics)
+
+    def _on_produce(self, body: Body) -> None:
+        self.connected = True
+        for batch in body.get("batches", ()):
+            topic = batch.get("topic")
+            if topic and topic not in self.written:
+                self.written |= {topic}
+                self.named |= {topic}
 
     def on_close(self, connection: Hashable) -> None:
         """Note that a connection is closed."""

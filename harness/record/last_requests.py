@@ -1,6 +1,6 @@
 """Say where an instance hangs: its last request, and the request that was never answered or never came."""
 
-from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from onceproof.harness.record import apis, memberships
 from onceproof.harness.record.refusals import error_codes, error_name
@@ -20,8 +20,7 @@ _OF_TRANSACTIONS = (apis.ADD_PARTITIONS_TO_TXN, apis.ADD_OFFSETS_TO_TXN, apis.TX
 _NO_ANSWER = "has no answer"
 
 
-@dataclass(frozen=True)
-class _Request:
+class _Request(NamedTuple):
     api: int
     at: float
     answer: str
@@ -43,31 +42,35 @@ class LastRequests:
 
     def on_request(self, row: Body, body: Body) -> None:
         """Take a request: a row of the table `requests`, with its body."""
-        if row["api"] == apis.JOIN_GROUP:
-            self._joining[row["link"], row["connection"]] = row["at"]
-        if row["api"] not in _BACKGROUND:
+        api, at, worker = row["api"], row["at"], row["worker"]
+        connection = row["link"], row["connection"]
+        if api == apis.JOIN_GROUP:
+            self._joining[connection] = at
+        if api not in _BACKGROUND:
             answer = "has acks=0" if body.get("acks") == 0 else _NO_ANSWER
-            self._last[row["worker"]] = _Request(row["api"], row["at"], answer)
+            self._last[worker] = _Request(api, at, answer)
             if answer == _NO_ANSWER:
-                self._unanswered.setdefault((row["link"], row["connection"]), {})[row["at"]] = row["worker"], row["api"]
-        if row["api"] in _COMMITS:
-            self._commits[row["worker"]] = row["api"], row["at"]
-        elif row["api"] in _OF_TRANSACTIONS or (row["api"] == apis.PRODUCE and body.get("transactionalId")):
-            self._commits.setdefault(row["worker"], (apis.END_TXN, None))
+                self._unanswered.setdefault(connection, {})[at] = worker, api
+        if api in _COMMITS:
+            self._commits[worker] = api, at
+        elif api in _OF_TRANSACTIONS or (api == apis.PRODUCE and body.get("transactionalId")):
+            self._commits.setdefault(worker, (apis.END_TXN, None))
 
     def on_response(self, row: Body, response: Body) -> None:
         """Take the response to such a request."""
-        self._joining.pop((row["link"], row["connection"]), None)
-        self._unanswered.get((row["link"], row["connection"]), {}).pop(row["at"], None)
+        at = row["at"]
+        connection = row["link"], row["connection"]
+        self._joining.pop(connection, None)
+        self._unanswered.get(connection, {}).pop(at, None)
         codes = error_codes(response)
-        if row["api"] == apis.PRODUCE:
-            self.refused_at |= dict.fromkeys(codes, float(row["at"]))
-            self.written_at = self.written_at if codes else row["at"]
+        if row["api"] == apis.PRODUCE and codes:
+            self.refused_at |= dict.fromkeys(codes, float(at))
+        elif row["api"] == apis.PRODUCE:
+            self.written_at = at
         last = self._last.get(row["worker"])
-        if last is not None and last.at == row["at"]:
-            errors = ", ".join(map(error_name, codes))
-            answer = f"was answered with {errors}" if errors else "was answered without an error"
-            self._last[row["worker"]] = replace(last, answer=answer)
+        if last is not None and last.at == at:
+            errors = f"with {', '.join(map(error_name, codes))}" if codes else "without an error"
+            self._last[row["worker"]] = _Request(last.api, at, f"was answered {errors}")
 
     def on_close(self, connection: tuple[str, int]) -> None:
         """Note that nothing waits on a connection any more."""

@@ -5,7 +5,7 @@ the transaction (KIP-98, KIP-447, KIP-890): after one of the group, or TRANSACTI
 one of the producer's epoch, the producer cannot go on.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from confluent_kafka import KafkaError
@@ -42,6 +42,8 @@ _NAMES = {
     123: "INVALID_SHARE_SESSION_EPOCH",
     124: "FENCED_STATE_EPOCH",
 }
+_CODE_KEYS = frozenset({"errorCode", "partitionErrorCode"})
+_NESTED = (dict, list)
 _REPORTED = _ABORTABLE | FATAL
 TRANSACTION_APIS = (
     apis.INIT_PRODUCER_ID,
@@ -72,7 +74,9 @@ def refusals(api: int, response: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 def error_codes(response: Mapping[str, Any]) -> list[int]:
     """Return the error codes in any response, each once and without 0."""
-    return [code for code in dict.fromkeys(_codes(response)) if code]
+    codes: list[int] = []
+    _add_codes(response, codes)
+    return codes
 
 
 def error_name(code: int) -> str:
@@ -80,14 +84,17 @@ def error_name(code: int) -> str:
     return _NAMES.get(code) or str(KafkaError(code).name())
 
 
-def _codes(body: Any) -> Iterator[int]:
-    """Yield the error codes in a response: one for the whole, or one for each partition."""
+def _add_codes(body: Any, codes: list[int]) -> None:
+    """Add the error codes in a response that are new: one for the whole, or one for each partition."""
     if isinstance(body, list):
         for each in body:
-            yield from _codes(each)
-    elif isinstance(body, Mapping):
-        for key, value in body.items():
-            if key in ("errorCode", "partitionErrorCode"):
-                yield value
-            else:
-                yield from _codes(value)
+            if type(each) in _NESTED:
+                _add_codes(each, codes)
+        return
+    for key, value in body.items():
+        if not value:
+            continue
+        if type(value) in _NESTED:
+            _add_codes(value, codes)
+        elif key in _CODE_KEYS and value not in codes:
+            codes.append(value)

@@ -2,12 +2,14 @@
 
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 from onceproof.harness.record import requests, transactions
 from onceproof.harness.record.requests import Body, produce_results
 
 Owner = tuple[int, int, int]
+_BATCH_KEYS = ("producerId", "producerEpoch", "topic", "partition", "baseSequence")
 
 
 @dataclass(eq=False)
@@ -24,7 +26,7 @@ class TrackedProcess:
     read_to: dict[int, int] = field(default_factory=dict)
     assigned: list[int] = field(default_factory=list)
 
-    @property
+    @cached_property
     def key(self) -> requests.Process:
         """The worker and the incarnation."""
         return requests.Process(self.worker, self.incarnation)
@@ -74,4 +76,4 @@ class TrackedTransaction(transactions.Transaction):
 
 def batch_key(batch: Body) -> tuple[Any, ...]:
     """Return where a batch is to be in the log: its producer id, epoch, topic, partition and base sequence."""
-    return tuple(batch.get(name) for name in ("producerId", "producerEpoch", "topic", "partition", "baseSequence"))
+    return tuple(map(batch.get, _BATCH_KEYS))

@@ -6,9 +6,10 @@ The request proxy reports such a body when Kafka's classes refuse the bytes, as 
 
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pyarrow.compute as pc
 import pyarrow.dataset as ds
@@ -68,19 +69,51 @@ _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
 _LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics", "FindCoordinator", "Heartbeat", "LeaveGroup")
 
 
+class _Shape(NamedTuple):
+    """An object has all `names`, one name of each of the `choices`, and these shapes in the entries of its `lists`."""
+
+    names: frozenset[str]
+    choices: tuple[frozenset[str], ...]
+    lists: "tuple[tuple[str, _Shape], ...]"
+
+
 def checked(api: int, direction: str, body: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the body of a `request` or `response`, or an unreadable one if a field is missing from it."""
-    for field in () if KEY in body else _FIELDS.get((NAMES.get(api, ""), direction), ()):
-        if not _has(body, field):
-            return {KEY: f"it has no field {field.replace('|', ' or ')}"}
-    return body
+    if KEY in body or _fits(body, _shape_of_api(api, direction)):
+        return body
+    missing = next(field for field in _FIELDS[NAMES[api], direction] if not _fits(body, _shape([field])))
+    return {KEY: f"it has no field {missing.replace('|', ' or ')}"}
 
 
-def _has(body: Mapping[str, Any], field: str) -> bool:
-    first, _, rest = field.partition(".")
-    if not rest:
-        return any(name in body for name in first.split("|"))
-    return first in body and all(_has(entry, rest) for entry in body[first] or ())
+@cache
+def _shape_of_api(api: int, direction: str) -> _Shape:
+    return _shape(_FIELDS.get((NAMES.get(api, ""), direction), ()))
+
+
+def _shape(fields: Iterable[str]) -> _Shape:
+    inner: dict[str, list[str]] = {}
+    for field in fields:
+        first, _, rest = field.partition(".")
+        inner.setdefault(first, []).extend([rest] if rest else [])
+    return _Shape(
+        names=frozenset(name for name in inner if "|" not in name),
+        choices=tuple(frozenset(name.split("|")) for name in inner if "|" in name),
+        lists=tuple((name, _shape(rest)) for name, rest in inner.items() if rest),
+    )
+
+
+def _fits(body: Mapping[str, Any], shape: _Shape) -> bool:
+    names, choices, lists = shape
+    if not body.keys() >= names:
+        return False
+    for choice in choices:
+        if choice.isdisjoint(body):
+            return False
+    for name, of_entry in lists:
+        for entry in body[name] or ():
+            if not _fits(entry, of_entry):
+                return False
+    return True
 
 
 def reasons(table: Path) -> list[Reason]:
