@@ -28,6 +28,7 @@ from onceproof.harness.record.long_history import Index
 __all__ = ["SCHEMA_VERSION", "E", "Events", "History", "Tally", "has", "read", "stream"]
 
 EVENTS_IN_MEMORY = 30_000
+_LOOK_EVERY_S = 0.002  # at most, or each event of a busy program would wake each thread that waits
 _TEXTS = ("text", "reason")
 
 
@@ -69,8 +70,11 @@ class History:
         return self._append(source, event, time.monotonic())
 
     def _append(self, source: str, event: E, at: float) -> E:
-        texts = {key: self._redact(value) for key in _TEXTS if isinstance(value := getattr(event, key, None), str)}
-        entry = event.model_copy(update={"at": round(at, 6), "source": source, **texts}).slim()
+        keys = {"at": round(at, 6), "source": source}
+        for key in _TEXTS:
+            if isinstance(text := event.__dict__.get(key), str):
+                keys[key] = self._redact(text)
+        entry = event.with_keys(keys)
         with self._changed:
             if self._file.closed:
                 return entry
@@ -92,12 +96,13 @@ class History:
 
     def _write(self, line: bytes) -> None:
         """Write a line whole or not at all, so that the file can be read afterwards."""
-        end = self._file.tell()
+        written = 0
         try:
-            while line:  # a disk that is almost full takes a part of it
-                line = line[self._file.write(line) :]
+            while written < len(line):  # a disk that is almost full takes a part of it
+                written += self._file.write(line[written:])
         except OSError as error:
             with suppress(OSError):
+                end = self._file.tell() - written
                 self._file.truncate(end)
                 self._file.seek(end)
             self._broken = True
@@ -167,6 +172,7 @@ class History:
         index = since
         with awaiting(what, deadline.expected_s):
             while True:
+                next_look_at = time.monotonic() + _LOOK_EVERY_S
                 with self._changed:
                     first = len(self._older)
                     new = self.since(index) if index >= first else self._older.events(self._path).since(index, kind)
@@ -183,6 +189,8 @@ class History:
                 with self._changed:
                     if index >= len(self):
                         self._changed.wait(min(left, 0.5))
+                if (early_s := next_look_at - time.monotonic()) > 0:
+                    time.sleep(early_s)
 
     def close(self) -> None:
         """Close the file. This call is idempotent."""

@@ -277,16 +277,19 @@ def parse(raw: Mapping[str, Any]) -> Event:
     if model is None:
         raise ValueError(f"unknown kind of event {kind!r:.60}")
     try:
-        return model.model_validate({key: _interned(value) for key, value in raw.items() if key != "event"}).slim()
+        return model.model_validate(_interned_keys(raw)).slim()
     except ValidationError as error:
         first = error.errors(include_url=False)[0]
         raise ValueError(f"{kind}: {'.'.join(map(str, first['loc']))}: {first['msg']}") from None
 
 
-def _interned(value: Any) -> Any:
-    """Return a value whose names are in memory once: sources, types, topics, and what maps of them have as keys."""
-    if isinstance(value, str):
-        return intern(value)
-    if isinstance(value, dict):
-        return {intern(key): each for key, each in value.items()}
-    return value
+def _interned_keys(raw: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an event's keys with each name in memory once: sources, types, topics, and the keys of maps of them."""
+    keys = dict(raw)
+    del keys["event"]
+    for key, value in keys.items():
+        if type(value) is str:
+            keys[key] = intern(value)
+        elif type(value) is dict and value:
+            keys[key] = {intern(name): each for name, each in value.items()}
+    return keys
