@@ -162,22 +162,22 @@ class FaultContext:
         It does so too if an application has been `writing` for 20 s, and for three times its time between two commits.
         """
         silent_at = time.monotonic()
+        looked = len(self.history)
 
         def check() -> None:
-            nonlocal silent_at
+            nonlocal silent_at, looked
             self.check_aborted()
+            new = self.history.since(looked)
+            looked += len(new)
+            has_committed = any(isinstance(each, Outcome) and each.type == "ok" for each in new)
             tracker = self.workers.tracker
             interval_s = tracker.profile.usual_interval_s if tracker and self.writing else 0.0
-            if not interval_s or self._last_commit_at() > silent_at:  # of another instance, whose writes these may be
+            if not interval_s or has_committed:  # of another instance, whose writes these may be
                 silent_at = time.monotonic()
             elif (seconds := time.monotonic() - silent_at) > max(_UNCOMMITTED_S, 3 * interval_s):
                 raise DeadlineError(f"it has written for {seconds:.0f} s without a commit")
 
         return check
-
-    def _last_commit_at(self) -> float:
-        commits = self.history.events().of(Outcome, type="ok")
-        return commits[-1].at if commits else 0.0
 
     def patient(self, seconds: float, *, paused: bool = False) -> Seconds:
         """Return a deadline of `seconds` more than the workers' own time-outs may keep them from committing.

@@ -269,12 +269,12 @@ class RecoveryWatch:
         context, since, rows = self.context, time.monotonic(), self.context.visible.sizes()
         everyone = range(context.plan.scenario.workload.workers)
         still: dict[int, Partition] = {}  # what is awaited once all workers have committed
+        fresh = _FreshCommits(self._events, since)
 
         def remaining() -> str:
             nonlocal still
             still = {}
-            begun = {(each.source, each.transaction) for each in self.of(Began) if each.at > since}
-            commits = [e for e in self.of(Outcome) if e.type == "ok" and (e.source, e.transaction) in begun]
+            commits = fresh.samples()
             silent = set(everyone) - {each.worker for each in commits}
             if commits and time.monotonic() - since > _IDLE_S:
                 silent = {each for each in silent if self.has_work(each)}
@@ -318,6 +318,28 @@ class RecoveryWatch:
             context.workers.incarnations.release(worker)
         if still := self._await_commits(None):
             context.note(Stalled.of(still, f"{context.standstill(still)}, also after a restart: {still}"))
+
+
+class _FreshCommits:
+    """The commits of transactions that began after `since`, in a list of `events` that grows. Each is read once."""
+
+    def __init__(self, events: Sequence[Event], since: float) -> None:
+        self._events = events
+        self._since = since
+        self._looked = 0
+        self._begun: set[tuple[str, int]] = set()
+        self._samples: dict[tuple[str, frozenset[str]], Outcome] = {}
+
+    def samples(self) -> list[Outcome]:
+        """Return one commit for each worker and each set of input partitions that it has committed."""
+        new = self._events[self._looked :]
+        self._looked += len(new)
+        for event in new:
+            if isinstance(event, Began) and event.at > self._since:
+                self._begun.add((event.source, event.transaction))
+            elif isinstance(event, Outcome) and event.type == "ok" and (event.source, event.transaction) in self._begun:
+                self._samples[event.source, frozenset(event.sources)] = event
+        return list(self._samples.values())
 
 
 class _Offsets:
