@@ -1,7 +1,7 @@
 """Measure the CPU time that a run spends on each operation of a program, and how it grows with their number.
 
-python -m tests.bench_operations                    every case, with 10,000 and 100,000 operations
-python -m tests.bench_operations 10_000 producer    the cases with this word in their names, from this size
+python -m tests.bench_operations                      every case, with 10,000 and 100,000 operations, in three turns
+python -m tests.bench_operations 10_000 1 producer    one turn of the cases that have this word in their names
 
 No cluster is needed. A process stands in for the request proxy, and sends its lines over a socket to the classes of a
 run. The bytes of other servers go straight to their taps. The exit status is 1 if a case misses a target.
@@ -19,6 +19,7 @@ from contextlib import closing, contextmanager
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
+from statistics import mean
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
@@ -44,7 +45,6 @@ from onceproof.stores.table.postgresql_operations import PostgreSqlReader
 
 REQUESTS_PER_S_AT_LEAST = 5_000  # of Produce, on one core
 GROWTH_AT_MOST = 11.0  # of the time, for ten times as many operations
-TURNS = 3
 PARTITIONS = 4
 TOPIC = "op-1-output"
 TOPIC_ID = "q1Sh-9_ISia_zwGINzRvyQ"
@@ -255,10 +255,6 @@ PRODUCERS = {
 }
 CASES = {
     **{name: partial(follow, producer) for name, producer in PRODUCERS.items()},
-    **{
-        f"paced {name}": partial(follow, producer._replace(requests_per_s=REQUESTS_PER_S_AT_LEAST))
-        for name, producer in PRODUCERS.items()
-    },
     "PostgreSQL, prepared": partial(tap, PostgreSqlReader, partial(statements, is_prepared=True, per_transaction=5)),
     "PostgreSQL, prepared, one transaction": partial(
         tap, PostgreSqlReader, partial(statements, is_prepared=True, per_transaction=sys.maxsize)
@@ -270,26 +266,33 @@ CASES = {
 }
 
 
-def measure(name: str, size: int) -> tuple[float, float]:
+def measure(case: Callable[[int, Path], tuple[float, float]], size: int) -> tuple[float, float]:
     with tempfile.TemporaryDirectory() as folder:
-        return CASES[name](size, Path(folder))
+        return case(size, Path(folder))
 
 
-def misses_target(name: str, size: int) -> bool:
+def misses_target(name: str, size: int, turns: int) -> bool:
     """Print the fastest of some turns. Ten small runs stand against a large one, so that both meet the same noise."""
-    turns = [(sum(measure(name, size)[0] for _ in range(10)) / 10, *measure(name, 10 * size)) for _ in range(TURNS)]
-    small_s, large_s, storing_s = map(min, zip(*turns, strict=True))
-    per_s = 10 * size / large_s
+    case = CASES[name]
+    times = [(mean(measure(case, size)[0] for _ in range(10)), *measure(case, 10 * size)) for _ in range(turns)]
+    small_s, large_s, storing_s = map(min, zip(*times, strict=True))
+    each_s = large_s / (10 * size)
     growth = large_s / small_s
-    is_missed = growth > GROWTH_AT_MOST or (name in PRODUCERS and per_s < REQUESTS_PER_S_AT_LEAST)
-    storing = f", then {storing_s / (10 * size) * 1e6:.0f} µs each to store" if storing_s else ""
-    said = f"{1e6 / per_s:.0f} µs each, {per_s:,.0f} a second, {growth:.1f} times as long for ten times as many"
-    sys.stdout.write(f"{name}: {said}{storing}{', MISSED' if is_missed else ''}\n")
+    said = f"{each_s * 1e6:.0f} µs each, {1 / each_s:,.0f} a second, {growth:.1f} times as long for ten times as many"
+    is_missed = growth > GROWTH_AT_MOST
+    if name in PRODUCERS:
+        paced = partial(follow, PRODUCERS[name]._replace(requests_per_s=REQUESTS_PER_S_AT_LEAST))
+        paced_s = min(measure(paced, size)[0] for _ in range(turns)) / size
+        said += f"; paced {paced_s * 1e6:.0f} µs; storing {storing_s / (10 * size) * 1e6:.0f} µs"
+        is_missed |= max(each_s, paced_s) * REQUESTS_PER_S_AT_LEAST > 1
+    sys.stdout.write(f"{name}: {said}{', MISSED' if is_missed else ''}\n")
+    sys.stdout.flush()
     return is_missed
 
 
-def main(size: str = "10_000", word: str = "") -> int:
-    return int(sum(misses_target(name, int(size)) for name in CASES if word in name) > 0)
+def main(size: str = "10_000", turns: str = "3", word: str = "") -> int:
+    missed = [name for name in CASES if word in name and misses_target(name, int(size), int(turns))]
+    return int(bool(missed))
 
 
 if __name__ == "__main__":
