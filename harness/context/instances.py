@@ -104,7 +104,8 @@ class Instances(WorkerSet):
         self._app, self._history, self._lock = plan.scenario.app, history, threading.Lock()
         self._spawned: dict[int, Spawned] = {}
         self._paused: dict[int, list[str]] = {}  # an instance: the stops at which it may go on when it is resumed
-        topics = TopicNames(self._cluster.admin.topic_names)
+        self._tracked: list[tuple[str, Event]] = []  # not yet in the history; only the tracker's thread uses it
+        topics = TopicNames(partial(self._flush_and_ask, self._cluster.admin.topic_names))
         self._tracking = TrackerThread(
             self._on_tracked,
             read=lambda worker: self._pipeline.reads(self._pipeline.stage_of(worker)),
@@ -112,6 +113,7 @@ class Instances(WorkerSet):
             failed=self.failures.crashes.append,
             transactional=self._pipeline.claim.transactional,
             ways=cache(self._ways),
+            flush=self._flush_tracked,
         )
         self.on_next: set[int] = set()  # the workers whose further incarnations run the next version
         self._given = copy.copy(self._names)  # a run may learn another group than the one that it hands out
@@ -527,7 +529,17 @@ class Instances(WorkerSet):
     def _on_tracked(self, worker: int, raw: dict[str, Any]) -> None:
         event = parse(raw)
         self.incarnations.observe(worker, event)
-        self._history.append(f"worker-{worker}", event)
+        self._tracked.append((f"worker-{worker}", event))
+
+    def _flush_tracked(self) -> None:
+        tracked = self._tracked
+        self._tracked = []
+        self._history.extend(tracked)
+
+    def _flush_and_ask(self, ask: Callable[[], Mapping[str, str]]) -> Mapping[str, str]:
+        """Under a fault the brokers may take seconds to answer, for which no earlier event should wait."""
+        self._flush_tracked()
+        return ask()
 
     def close(self) -> None:
         self.incarnations.close()

@@ -15,6 +15,7 @@ from onceproof.harness.context.journal import AT_PHASES, is_answered, request_ke
 from onceproof.harness.record.transaction_tracker import Emit, Read, TransactionTracker, Ways
 
 _CLOSES_S = 10.0
+_UNFLUSHED_STEPS_MAX = 32
 _Step = tuple[Callable[..., object], tuple[Any, ...]]  # a function and its arguments
 
 
@@ -32,12 +33,15 @@ class TrackerThread:
         commits: bool = True,
         produces: bool = True,
         ways: Ways | None = None,
+        flush: Callable[[], None] = lambda: None,
     ) -> None:
         """`named` adds the names of topics to a body (`TopicNames`); the others are as for the tracker.
 
-        `failed` is called with what went wrong when a report cannot be followed.
+        `failed` is called with what went wrong when a report cannot be followed. `emit` may keep its events
+        until `flush` is called, which is whenever the thread has caught up, and at least every 32 reports.
         """
         self._named, self._failed = named, failed
+        self._flush = flush
         self.tracker = TransactionTracker(
             read=read, emit=emit, transactional=transactional, commits=commits, produces=produces, ways=ways
         )
@@ -115,6 +119,7 @@ class TrackerThread:
         answer: Future[bool] = Future()
 
         def ask() -> None:
+            self._guarded(self._flush)
             try:
                 answer.set_result(question())
             except Exception as error:
@@ -135,8 +140,14 @@ class TrackerThread:
         return True
 
     def _run(self) -> None:
-        for function, arguments in iter(self._steps.get, None):
-            try:
-                function(*arguments)
-            except Exception as error:
-                self._failed(f"the requests of the instances cannot be followed: {type(error).__name__}: {error}")
+        for number, (function, arguments) in enumerate(iter(self._steps.get, None), 1):
+            self._guarded(function, *arguments)
+            if self._steps.empty() or number % _UNFLUSHED_STEPS_MAX == 0:
+                self._guarded(self._flush)
+        self._guarded(self._flush)
+
+    def _guarded(self, function: Callable[..., object], *arguments: Any) -> None:
+        try:
+            function(*arguments)
+        except Exception as error:
+            self._failed(f"the requests of the instances cannot be followed: {type(error).__name__}: {error}")

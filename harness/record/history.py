@@ -9,7 +9,7 @@ history and the wall-clock time of its `at`.
 
 import threading
 import time
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -55,7 +55,7 @@ class History:
         at = time.monotonic()
         ahead_s = max(time.time() - time.monotonic() for _ in range(3))  # another thread may run between two readings
         wall = datetime.fromtimestamp(at + ahead_s, UTC).isoformat()
-        self._append("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)
+        self._add([self._entry("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)])
 
     @property
     def folder(self) -> Path:
@@ -67,39 +67,48 @@ class History:
 
         Events are not written after `close`.
         """
-        return self._append(source, event, time.monotonic())
+        entry = self._entry(source, event, time.monotonic())
+        self._add([entry])
+        return entry
 
-    def _append(self, source: str, event: E, at: float) -> E:
+    def extend(self, events: Iterable[tuple[str, Event]]) -> None:
+        """Do as `append` does for each source and event, with one write to the file."""
+        if entries := [self._entry(source, event, time.monotonic()) for source, event in events]:
+            self._add(entries)
+
+    def _entry(self, source: str, event: E, at: float) -> E:
         keys = {"at": round(at, 6), "source": source}
         for key in _TEXTS:
             if isinstance(text := event.__dict__.get(key), str):
                 keys[key] = self._redact(text)
-        entry = event.with_keys(keys)
+        return event.with_keys(keys)
+
+    def _add(self, entries: Sequence[Event]) -> None:
         with self._changed:
             if self._file.closed:
-                return entry
+                return
             if not self._broken:
-                self._write(entry.to_json().encode() + b"\n")
+                self._write("".join([f"{entry.to_json()}\n" for entry in entries]).encode())
             if not self._forgotten:
-                self._events.append(entry)
+                self._events += entries
             if len(self._events) > EVENTS_IN_MEMORY and self._whole_file and self.lost is None:
                 self._leave_to_file(EVENTS_IN_MEMORY // 2)
             self._changed.notify_all()
-        for listener in self._listeners:
-            listener(entry)
-        return entry
+        for entry in entries:
+            for listener in self._listeners:
+                listener(entry)
 
     def _leave_to_file(self, count: int) -> None:
         for event in self._events[:count]:
             self._older.add(event)
         del self._events[:count]
 
-    def _write(self, line: bytes) -> None:
-        """Write a line whole or not at all, so that the file can be read afterwards."""
+    def _write(self, lines: bytes) -> None:
+        """Write lines whole or not at all, so that the file can be read afterwards."""
         written = 0
         try:
-            while written < len(line):  # a disk that is almost full takes a part of it
-                written += self._file.write(line[written:])
+            while written < len(lines):  # a disk that is almost full takes a part of them
+                written += self._file.write(lines[written:])
         except OSError as error:
             with suppress(OSError):
                 end = self._file.tell() - written

@@ -9,6 +9,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.base import spilled
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster.network import request_proxy
 from onceproof.harness.context import journal
@@ -16,7 +17,7 @@ from onceproof.harness.context.recovery import _FreshCommits
 from onceproof.harness.context.tracker_thread import TrackerThread
 from onceproof.harness.record import apis
 from onceproof.harness.record.events import Began, Outcome
-from onceproof.harness.record.history import History
+from onceproof.harness.record.history import History, read
 
 
 def request(number):
@@ -119,3 +120,40 @@ def test_a_recovery_counts_the_commits_of_transactions_that_began_during_it():
             events.append(event)
             fresh.samples()
     assert [list(commit.sources) for commit in fresh.samples()] == [["2"], ["3"]]
+
+
+def test_what_is_emitted_is_flushed_without_a_further_report_and_before_the_end():
+    kept, flushed = [], []
+
+    def flush():
+        flushed.extend(kept)
+        kept.clear()
+
+    tracking = TrackerThread(
+        lambda _, event: kept.append(event["n"]),
+        read=lambda _: "in",
+        named=lambda body: body,
+        failed=pytest.fail,
+        transactional=False,
+        commits=False,
+        flush=flush,
+    )
+    with closing(tracking):
+        tracking.started(0, 1)
+        tracking.answered(0, 0.0)
+        until("the first events to be flushed", lambda: flushed == [1, 2], deadline_s=10)
+        for number in range(100):
+            tracking.on_event(request(number))
+            tracking.on_event(response(number))
+        tracking.finish(lambda: None)
+        assert flushed == list(range(1, 203))
+
+
+def test_events_that_are_written_together_read_back_and_reach_listeners_in_their_order(tmp_path):
+    heard = []
+    with closing(History(tmp_path / "history.jsonl")) as history:
+        history.listen(heard.append)
+        history.extend([])
+        history.extend((f"worker-{number}", Began(incarnation=1, transaction=number)) for number in range(3))
+        assert [(event.worker, event.transaction) for event in heard] == [(0, 0), (1, 1), (2, 2)]
+        assert list(history.events()[1:]) == list(read(tmp_path / "history.jsonl")[1:]) == heard
