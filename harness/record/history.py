@@ -9,7 +9,7 @@ history and the wall-clock time of its `at`.
 
 import threading
 import time
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -28,6 +28,7 @@ from onceproof.harness.record.long_history import Index
 __all__ = ["SCHEMA_VERSION", "E", "Events", "History", "Tally", "has", "read", "stream"]
 
 EVENTS_IN_MEMORY = 30_000
+_LOOK_EVERY_S = 0.002  # at most, or each event of a busy program would wake each thread that waits
 _TEXTS = ("text", "reason")
 
 
@@ -54,7 +55,7 @@ class History:
         at = time.monotonic()
         ahead_s = max(time.time() - time.monotonic() for _ in range(3))  # another thread may run between two readings
         wall = datetime.fromtimestamp(at + ahead_s, UTC).isoformat()
-        self._append("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)
+        self._add([self._entry("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)])
 
     @property
     def folder(self) -> Path:
@@ -66,38 +67,51 @@ class History:
 
         Events are not written after `close`.
         """
-        return self._append(source, event, time.monotonic())
+        entry = self._entry(source, event, time.monotonic())
+        self._add([entry])
+        return entry
 
-    def _append(self, source: str, event: E, at: float) -> E:
-        texts = {key: self._redact(value) for key in _TEXTS if isinstance(value := getattr(event, key, None), str)}
-        entry = event.model_copy(update={"at": round(at, 6), "source": source, **texts}).slim()
+    def extend(self, events: Iterable[tuple[str, Event]]) -> None:
+        """Do as `append` does for each source and event, with one write to the file."""
+        if entries := [self._entry(source, event, time.monotonic()) for source, event in events]:
+            self._add(entries)
+
+    def _entry(self, source: str, event: E, at: float) -> E:
+        keys = {"at": round(at, 6), "source": source}
+        for key in _TEXTS:
+            if isinstance(text := event.__dict__.get(key), str):
+                keys[key] = self._redact(text)
+        return event.with_keys(keys)
+
+    def _add(self, entries: Sequence[Event]) -> None:
         with self._changed:
             if self._file.closed:
-                return entry
+                return
             if not self._broken:
-                self._write(entry.to_json().encode() + b"\n")
+                self._write("".join([f"{entry.to_json()}\n" for entry in entries]).encode())
             if not self._forgotten:
-                self._events.append(entry)
+                self._events += entries
             if len(self._events) > EVENTS_IN_MEMORY and self._whole_file and self.lost is None:
                 self._leave_to_file(EVENTS_IN_MEMORY // 2)
             self._changed.notify_all()
-        for listener in self._listeners:
-            listener(entry)
-        return entry
+        for entry in entries:
+            for listener in self._listeners:
+                listener(entry)
 
     def _leave_to_file(self, count: int) -> None:
         for event in self._events[:count]:
             self._older.add(event)
         del self._events[:count]
 
-    def _write(self, line: bytes) -> None:
-        """Write a line whole or not at all, so that the file can be read afterwards."""
-        end = self._file.tell()
+    def _write(self, lines: bytes) -> None:
+        """Write lines whole or not at all, so that the file can be read afterwards."""
+        written = 0
         try:
-            while line:  # a disk that is almost full takes a part of it
-                line = line[self._file.write(line) :]
+            while written < len(lines):  # a disk that is almost full takes a part of them
+                written += self._file.write(lines[written:])
         except OSError as error:
             with suppress(OSError):
+                end = self._file.tell() - written
                 self._file.truncate(end)
                 self._file.seek(end)
             self._broken = True
@@ -167,6 +181,7 @@ class History:
         index = since
         with awaiting(what, deadline.expected_s):
             while True:
+                next_look_at = time.monotonic() + _LOOK_EVERY_S
                 with self._changed:
                     first = len(self._older)
                     new = self.since(index) if index >= first else self._older.events(self._path).since(index, kind)
@@ -183,6 +198,8 @@ class History:
                 with self._changed:
                     if index >= len(self):
                         self._changed.wait(min(left, 0.5))
+                if (early_s := next_look_at - time.monotonic()) > 0:
+                    time.sleep(early_s)
 
     def close(self) -> None:
         """Close the file. This call is idempotent."""
