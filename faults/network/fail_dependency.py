@@ -20,7 +20,7 @@ does not count without one. It ends sooner than `lasts_s` if the application has
 
 `answer-lost` loses the response to one write after the other, with a commit after each loss. It prefers writes that it
 has not hit yet, whichever connection they come on. It ends when `times` responses are lost and no further kind of
-write comes, or after twice as many. Of a server that gets no writes, it loses the responses to reads.
+write comes, or after twice as many. Of a server that gets no write for 10 s, it loses the responses to reads.
 """
 
 import time
@@ -45,6 +45,7 @@ _LASTS_S = {"answer-lost": 1, "outage": 35, "slow": 12, "killed": 3, "paused": 1
 _OF_OUR_SERVERS = ("killed", "paused")
 _QUICK = ("answer-lost", "outage")
 _ORDER = 232
+_FIRST_WRITE_WITHIN_S = 10.0
 _NEW_WRITE_WITHIN_S = 2.0
 
 
@@ -155,7 +156,7 @@ def lose_each_write(
 
     lost = 0
     while lost < 2 * times:
-        is_lost = lose_one(is_new_write, _NEW_WRITE_WITHIN_S)
+        is_lost = lose_one(is_new_write, _NEW_WRITE_WITHIN_S if lost else min(patience_s, _FIRST_WRITE_WITHIN_S))
         if not is_lost and lost < times:
             has_writes = any(operation.is_write for operation in taken)
             is_lost = lose_one(attrgetter("is_write") if has_writes else lambda _: True, patience_s)

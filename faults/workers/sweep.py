@@ -11,7 +11,7 @@ the run has no load. [The sweep](sweep.md) lists its trials.
 from collections.abc import Iterator
 from typing import Annotated, ClassVar
 
-from pydantic import field_validator
+from pydantic import AfterValidator, field_validator
 
 from onceproof.faults._cases import plan
 from onceproof.faults._recovery import not_fired
@@ -32,6 +32,10 @@ from onceproof.harness.model.plans import trials
 _QUICK_BUDGET_S = 300
 
 
+def _as_spelled(name: str) -> str:
+    return trials.parse(name).name
+
+
 class SweepSpec(FaultSpec):
     """The keys of `sweep`.
 
@@ -44,17 +48,12 @@ class SweepSpec(FaultSpec):
     awaits_recovery: ClassVar[bool] = True
     budget_s: Annotated[float, Key(ge=1, le=3000)] = 1200.0
     trial: Annotated[str, Key(max_length=1000)] = ""
-    rest: list[str] = Key(default=[])
+    rest: list[Annotated[str, AfterValidator(_as_spelled)]] = Key(default=[])
 
     @field_validator("trial")
     @classmethod
     def _is_a_trial(cls, name: str) -> str:
-        return name and trials.parse(name).name
-
-    @field_validator("rest")
-    @classmethod
-    def _are_trials(cls, names: list[str]) -> list[str]:
-        return [trials.parse(name).name for name in names]
+        return name and _as_spelled(name)
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""
@@ -62,7 +61,7 @@ class SweepSpec(FaultSpec):
             return "name: sweep; allowed only for an application whose inputs have `samples`"
         if self.at_s != 0 or self.after is not None:
             return "at_s: the sweep comes before the load; allowed: at_s = 0, without `after`"
-        return ""
+        return "rest: allowed only without `trial`" if self.trial and self.rest else ""
 
 
 class Sweep:

@@ -254,7 +254,7 @@ class Instances(WorkerSet):
         for name in apis & (failing | tapped):
             endpoint = Endpoint(self._provided[name].address, len(self.incarnations.workers))
             self.dependencies.servers.setdefault(name, endpoint)
-        self.dependencies.connect(failing, tapped)
+        self.dependencies.connect(failing, tapped, has_faults=bool(self._plan.faults))
         targets = (load.dependency for load in self._plan.scenario.loads.values() if load.dependency)
         self.processes.dependency_urls = {name: self.dependencies.login_url(name) for name in targets}
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):

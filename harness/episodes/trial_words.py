@@ -15,7 +15,6 @@ from onceproof.harness.record.events import SeenOperation, TrialEnded
 _REACHING = ("", "hold", "drop-response", "keep-response")
 _OFFSET_COMMIT = "OffsetCommit of "
 _RESPONSE = "response 2"
-_KILLED = "is killed"
 
 
 def target_of(operation: SeenOperation) -> str:
@@ -75,7 +74,7 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
 
 
 def _killed_at(event: TrialEnded, hit_at: float) -> float:
-    return next((moment.at for moment in event.moments if moment.at > hit_at and _KILLED in moment.says), hit_at)
+    return next((moment.at for moment in event.moments if moment.at > hit_at and moment.is_kill), hit_at)
 
 
 def _sequel(event: TrialEnded) -> Iterator[str]:

@@ -34,7 +34,6 @@ SkippedBy = Literal[
 ]
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
 NO_VERDICT = "there is no verdict"
-OUT_OF_TIME = "the time budget was used up"
 _TOLD_MAX = 2  # runs whose findings a headline describes
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
 _WORDS = {"not-reached": "not reached", "open": "left open"}
@@ -130,14 +129,18 @@ class Sighting(documents.Model):
 class Coverage(documents.Model):
     """What the sweep of a battery has covered.
 
+    - `plan`: the plan of the battery that is the sweep.
     - `tried`: the names of the trials whose faults have all struck.
     - `untried`: the reason for each other trial, by its name.
+    - `left_for_time`: those of them with which a resumed battery goes on.
     - `swept`: the server of each output whose writes have all met a kill, a lost response and an error.
     - `failed`: the name of the trial that has not passed, with which `--last-failed` begins; empty if there is none.
     """
 
+    plan: str = ""
     tried: list[str] = Field(default=[])
     untried: dict[str, str] = Field(default={})
+    left_for_time: list[str] = Field(default=[])
     swept: dict[str, str] = Field(default={})
     failed: str = ""
 
@@ -145,11 +148,6 @@ class Coverage(documents.Model):
     def says(self) -> str:
         """The numbers of trials, as a headline has them."""
         return f"{len(self.tried)} of {counted(len(self.tried) + len(self.untried), 'trial')} tried"
-
-    @property
-    def left_for_time(self) -> list[str]:
-        """The trials with which a resumed battery goes on."""
-        return [name for name, reason in self.untried.items() if reason == OUT_OF_TIME]
 
 
 class Outcome(documents.Model):
@@ -222,7 +220,7 @@ class Outcome(documents.Model):
             "found": damage.proved(results.findings) or _first_reason(results.reasons),
             "damage": RunDamage.of(results),
             "classes": sorted({each.cls if isinstance(each, Finding) else each.kind for each in every}),
-            "says": [*(each.summary for each in every), *what_to_do(results)],
+            "says": [*dict.fromkeys(each.summary for each in every), *what_to_do(results)],
             "command": results.command,
             "not_aimed": "; ".join(results.not_aimed.values()),
             "lints": None if results.lints is None else list(results.lints),

@@ -8,7 +8,7 @@ from onceproof.harness.base import files
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted, shown
 from onceproof.harness.model.plans import trials
-from onceproof.harness.record.campaign import NO_VERDICT, OUT_OF_TIME, CampaignRecord, Coverage, Outcome
+from onceproof.harness.record.campaign import NO_VERDICT, CampaignRecord, Coverage, Outcome
 from onceproof.report import junit as junit_xml
 from onceproof.report import pages
 from onceproof.report.table import Link, Row, Table
@@ -63,7 +63,7 @@ def coverage_lines(record: CampaignRecord) -> Iterator[str]:
         unreached = ", ".join(f"`{target}`" for target in targets if target not in tried)
         says = f"{counted(len(names), 'trial|trials was|were')} not tried, since {reason}."
         says += f" No fault has reached {unreached}." * bool(unreached)
-        yield says + " `--resume` goes on with them." * (reason == OUT_OF_TIME)
+        yield says + " `--resume` goes on with them." * (names[0] in coverage.left_for_time)
 
 
 def heads(record: CampaignRecord) -> tuple[str, ...]:

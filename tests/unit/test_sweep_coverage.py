@@ -3,7 +3,7 @@
 import pytest
 
 from onceproof.harness.model.plans.cases import Case
-from onceproof.harness.record.campaign import OUT_OF_TIME, Coverage
+from onceproof.harness.record.campaign import Coverage
 from onceproof.harness.record.events import SweepEnded
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Results
@@ -13,6 +13,7 @@ from tests.unit.made_trials import trial_ended
 KILL = "1: kill before UPDATE orders"
 REFUSAL = "1: refuse UPDATE orders"
 LOSS = "1: lose the request UPDATE orders"
+OUT_OF_TIME = "no time"
 SWEPT = {"orders": "database", "bills": "database", "placed": "Kafka"}
 
 
@@ -27,29 +28,36 @@ def test_the_coverage_in_words(coverage, says):
     assert coverage.says == says
 
 
-def test_only_the_trials_without_time_are_left_for_later():
-    assert Coverage(untried={REFUSAL: OUT_OF_TIME, LOSS: "it was not sent"}).left_for_time == [REFUSAL]
-
-
 def sweep_ended(tried, untried):
-    return Events([SweepEnded(fault="0-sweep", tried=tried, untried=untried, limits=[], swept=SWEPT)])
+    left = [name for name in untried if untried[name] == OUT_OF_TIME]
+    ended = SweepEnded(fault="0-sweep", tried=tried, untried=untried, left_for_time=left, limits=[], swept=SWEPT)
+    return Events([ended])
 
 
 def test_the_coverage_of_a_first_run():
-    coverage = sweeping.coverage_of(sweep_ended([KILL], {LOSS: OUT_OF_TIME}), None)
-    assert coverage == Coverage(tried=[KILL], untried={LOSS: OUT_OF_TIME}, swept=SWEPT)
+    untried = {LOSS: OUT_OF_TIME, REFUSAL: "it was not sent"}
+    coverage = sweeping.coverage_of("sweep", sweep_ended([KILL], untried), None)
+    assert coverage == Coverage(plan="sweep", tried=[KILL], untried=untried, left_for_time=[LOSS], swept=SWEPT)
 
 
 def test_a_resumed_sweep_counts_each_trial_once():
-    earlier = Coverage(tried=[KILL], untried={REFUSAL: OUT_OF_TIME, LOSS: OUT_OF_TIME})
-    coverage = sweeping.coverage_of(sweep_ended([REFUSAL], {KILL: OUT_OF_TIME, LOSS: OUT_OF_TIME}), earlier)
+    earlier = sweeping.coverage_of("sweep", sweep_ended([KILL], {REFUSAL: OUT_OF_TIME, LOSS: OUT_OF_TIME}), None)
+    coverage = sweeping.coverage_of("sweep", sweep_ended([REFUSAL], {KILL: OUT_OF_TIME, LOSS: OUT_OF_TIME}), earlier)
     assert coverage.tried == [KILL, REFUSAL]
     assert coverage.untried == {LOSS: OUT_OF_TIME}
+    assert coverage.left_for_time == [LOSS]
+
+
+def test_a_resumed_sweep_still_counts_a_trial_that_was_not_reached():
+    earlier = Coverage(tried=[KILL], untried={REFUSAL: OUT_OF_TIME, LOSS: "it was not sent"}, left_for_time=[REFUSAL])
+    coverage = sweeping.coverage_of("sweep", sweep_ended([REFUSAL], {}), earlier)
+    assert coverage.says == "2 of 3 trials tried"
+    assert coverage.swept == {}
 
 
 @pytest.mark.parametrize("earlier", [None, Coverage(tried=[KILL])])
 def test_a_run_that_has_not_swept_changes_no_coverage(earlier):
-    assert sweeping.coverage_of(Events(), earlier) == earlier
+    assert sweeping.coverage_of("sweep", Events(), earlier) == earlier
 
 
 def results(verdict, samples):

@@ -3,7 +3,7 @@
 import pytest
 
 from onceproof.harness.model.scenarios import scenario
-from onceproof.run.episodes.recording import SampleOperations
+from onceproof.run.episodes.recording import NONE_RECORDED, SampleOperations
 from onceproof.run.sweep import reach
 from tests.unit.made_trials import kind, recorded
 from tests.unit.test_trial_names import OF_EPISODES
@@ -40,12 +40,21 @@ def shop():
 )
 def test_an_output_is_swept_if_its_server_has_met_the_faults_of_a_load(shop, untried, swept):
     reasons = dict.fromkeys(untried, "no time")
-    assert reach.swept_outputs(shop, [kind(*WRITES)], reasons) == {output: SERVERS[output] for output in swept}
+    assert reach.swept_outputs(shop, NONE_RECORDED, [kind(*WRITES)], reasons) == {
+        output: SERVERS[output] for output in swept
+    }
+
+
+def test_writes_without_trials_keep_their_server_from_being_swept(shop):
+    partial = SampleOperations(why_partial="it took long")
+    assert reach.swept_outputs(shop, partial, [kind(*WRITES)], {}) == {}
+    with_idle_write = SampleOperations(idle=kind("cache: SET lease*").operations)
+    assert set(reach.swept_outputs(shop, with_idle_write, [kind(*WRITES)], {})) == {"placed", "api"}
 
 
 @pytest.mark.parametrize("operation", ["cache: GET seen", "cache: a request of under 32 bytes*", "Produce to other*"])
 def test_an_output_without_a_known_write_is_not_swept(shop, operation):
-    assert reach.swept_outputs(shop, [kind(operation)], {}) == {}
+    assert reach.swept_outputs(shop, NONE_RECORDED, [kind(operation)], {}) == {}
 
 
 def limits(shop, writes=WRITES, **keys):

@@ -70,18 +70,18 @@ def sweep_with(keys, tables=OF_EPISODES):
 
 
 def test_the_sweep_spells_its_trials_as_a_run_does():
-    spec = sweep_with({"trial": f"{KILL} #1", "rest": [f"{KILL} #1", f"{KILL} #2"]})
-    assert spec.trial == KILL
-    assert spec.rest == [KILL, f"{KILL} #2"]
+    assert sweep_with({"trial": f"{KILL} #1"}).trial == KILL
+    assert sweep_with({"rest": [f"{KILL} #1", f"{KILL} #2"]}).rest == [KILL, f"{KILL} #2"]
 
 
 @pytest.mark.parametrize(
     ("keys", "says"),
     [
-        ({"trial": "kill it"}, r"trial: .*'kill it'; allowed: the name of a trial"),
+        ({"trial": "kill it"}, r"trial: allowed: the name of a trial.*got 'kill it'"),
         ({"trial": "1: refuse A\nB"}, r"trial: .*allowed: the name of a trial"),
         ({"trial": 7}, r"trial: .*7"),
-        ({"rest": [KILL, "kill it"]}, r"rest.*'kill it'; allowed: the name of a trial"),
+        ({"rest": [KILL, "kill it"]}, r"rest\[1\]: allowed: the name of a trial.*got 'kill it'"),
+        ({"trial": KILL, "rest": [KILL]}, "rest: allowed only without `trial`"),
         ({"rest": KILL}, r"rest: .*list"),
         ({"budget_s": 0}, r"budget_s: .*1"),
         ({"budget_s": 1e9}, r"budget_s: .*3,?000"),

@@ -47,7 +47,7 @@ def test_only_the_faults_that_struck_are_told(operations, says):
 
 
 def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
-    kill = Moment(at=2.5, says="worker-0 is killed")
+    kill = Moment(at=2.5, says="worker-0 is killed", is_kill=True)
     event = trial_ended(f"1: kill before {PAY}", f"{PAY}* -> withhold", f"{COMMIT}*", moments=[kill])
     assert trial_words.account(event) == (
         f"`OrderPlaced`: killed after `{COMMIT}`, before `{PAY}`. Then it sent no further write."

@@ -71,15 +71,15 @@ class Dependencies:
         for server in self.servers.values():
             server.start()
 
-    def connect(self, failing: Collection[str] = (), tapped: Collection[str] = ()) -> None:
+    def connect(self, failing: Collection[str] = (), tapped: Collection[str] = (), *, has_faults: bool = False) -> None:
         """Wait for the servers, and make the links to the declared ones and to those that are `failing` in this run.
 
-        Those that are `tapped` get only a tap. Operations are read if a fault may aim at them, or they are asked for.
+        Those that are `tapped` get only a tap. Operations are read if the run `has_faults`, or they are asked for.
         """
         ways = {name: self._ways(name, server.addresses()) for name, server in self.servers.items()}
         linked = {name: found for name, found in ways.items() if name in (*self._scenario.dependencies, *failing)}
         for name in linked:
-            self._add_tap(name, reads=bool(failing or self.on_operation))
+            self._add_tap(name, reads=bool(has_faults or failing or self.on_operation))
         self.links.open(linked, self._states.with_name("dependency-links.json"), self._new_server)
         for name in ways.keys() & set(tapped) - linked.keys():
             self.tap_only(name, ways[name])

@@ -9,7 +9,13 @@ from collections.abc import Callable
 
 from onceproof.harness.base.forwarding import Answered, Direction, Listener, Refused
 from onceproof.harness.context.operations.coarse import CoarseReader
-from onceproof.harness.context.operations.operation import FailingStatements, Operation, OperationReader, Recorded, Refusing
+from onceproof.harness.context.operations.operation import (
+    FailingStatements,
+    Operation,
+    OperationReader,
+    Recorded,
+    Refusing,
+)
 from onceproof.harness.context.operations.trap import AT_RESPONSE, Trap
 
 _IN_FLIGHT_S = 0.05  # for the responses to earlier requests of a connection

@@ -19,6 +19,7 @@ from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
 from onceproof.harness.model.pipelines.pipeline import Pipeline
+from onceproof.harness.model.plans import traits
 from onceproof.harness.model.plans.sent import Sent
 from onceproof.harness.model.scenarios import agreement
 from onceproof.harness.model.scenarios.scenario import Scenario
@@ -106,6 +107,11 @@ class Case:
             return registry.fault(keys["name"]).params.model_validate(keys)
 
         return [foreign.call(f"case {self.id!r}: faults", partial(spec, keys)) for keys in self.started()]
+
+    @property
+    def sweeps(self) -> bool:
+        """Whether it puts a fault at each operation of the samples."""
+        return any(traits.of(spec).sweeps for spec in self.specs)
 
     def refusal(self, scenario: Scenario) -> str:
         """Return why a scenario cannot have its faults; empty if it can."""

@@ -58,6 +58,7 @@ class Trial(NamedTuple):
 
 def target(server: str, label: str) -> str:
     """Return an operation as a person reads it. Kafka and the run's own database need no name."""
+    label = label.replace("; ", ";").replace(" #", "#")  # a table may have the separators of a name
     return label if server in ("", DATABASE) else f"{server}: {label}"
 
 
@@ -67,8 +68,7 @@ def parse(name: str) -> Trial:
     parts = [_STRIKE.fullmatch(part) for part in trial[3].split("; ")] if trial else []
     if trial is None or not all(parts) or len(parts) > _STRIKES_MAX:
         raise ValueError(
-            f'{name!r:.80}; allowed: the name of a trial as a battery prints it, such as "1: kill before COMMIT of '
-            'orders"'
+            'allowed: the name of a trial as a battery prints it, such as "1: kill before COMMIT of orders"'
         )
     kinds = {words: kind for kind, words in _WORDS.items()}
     strikes = (Strike(kinds[part[1]], part[2], int(part[3] or 1)) for part in cast("list[re.Match[str]]", parts))

@@ -23,11 +23,12 @@ class SeenOperation(BaseModel):
 
 
 class Moment(BaseModel):
-    """Something that a trial has done to an instance, such as `worker-0 is killed`."""
+    """Something that a trial has done to an instance, such as `worker-0 is killed`, which `is_kill`."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
     at: float
     says: str
+    is_kill: bool = False
 
 
 class TrialEnded(FaultEvent):
@@ -64,7 +65,7 @@ class CalmEpisodesEnded(FaultEvent):
 
 
 class SweepEnded(FaultEvent):
-    """The sweep has `tried` these trials. `untried` has the reason for each of its other ones.
+    """The sweep has `tried` these trials. `untried` has the reason for each other one; some were `left_for_time`.
 
     `limits` says in sentences which operations it could not tell apart. `swept` has the server of each output at whose
     writes all trials were tried.
@@ -73,5 +74,6 @@ class SweepEnded(FaultEvent):
     kind: ClassVar = "sweep-ended"
     tried: list[str]
     untried: dict[str, str]
+    left_for_time: list[str] = Field(default_factory=list)
     limits: list[str]
     swept: dict[str, str]

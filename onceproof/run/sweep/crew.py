@@ -35,7 +35,7 @@ class Crew:
         self._away_since: dict[int, float] = {}
         self._assigned_at: dict[int, float] = {}
         self._spare: list[int] = []
-        self.running = [self._incarnations.of_stage(stage)[0] for stage in self._pipeline.stages]
+        self.running = [worker for stage in self._pipeline.stages for worker in self._needed(stage)]
         self.moments: list[Moment] = []
         self.start_s = 1.0
         context.history.listen(self._on_event)
@@ -72,7 +72,7 @@ class Crew:
         """Kill instances and remove them from their groups. They stay down until `start`."""
         for worker in workers:
             if self._incarnations.process(worker).running:
-                self.note(f"worker-{worker} is killed")
+                self.note(f"worker-{worker} is killed", is_kill=True)
                 self._instances.kill(worker)
         recovery.remove_ended(self._context, workers)
 
@@ -127,9 +127,9 @@ class Crew:
         self.moments.clear()
         self._incarnations.forget_restarts()
 
-    def note(self, says: str) -> None:
+    def note(self, says: str, *, is_kill: bool = False) -> None:
         """Add a moment."""
-        self.moments.append(Moment(at=time.monotonic(), says=says))
+        self.moments.append(Moment(at=time.monotonic(), says=says, is_kill=is_kill))
 
     def is_back(self, worker: int) -> bool:
         """Return whether an instance is at work again since it has last ended or was paused."""
@@ -145,6 +145,12 @@ class Crew:
     def away(self) -> str:
         """Return which of the running instances are not back, in words."""
         return ", ".join(f"worker-{worker} is not back" for worker in self.running if not self.is_back(worker))
+
+    def _needed(self, stage: Stage) -> list[int]:
+        """Instances that read without a group may each have partitions of their own, which no other would take."""
+        workers = self._incarnations.of_stage(stage)
+        has_own_partitions = stage.reads and not stage.share and stage.name not in self._grouped
+        return workers if has_own_partitions else workers[:1]
 
     def _shows_life(self, worker: int, since: float) -> bool:
         stage = self._pipeline.stage_of(worker)

@@ -63,7 +63,7 @@ def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
         return sample.call.name
     own = [_words(renaming, index) for index in alike]
     others = [_words(renaming, index) for index in range(len(renaming.steps)) if index not in alike]
-    candidates = []
+    candidates: list[tuple[bool, int, str]] = []
     for path, word in _words(renaming, step).items():
         of_others = [words.get(path) for words in others]
         if all(words.get(path) == word for words in own) and None not in of_others and set(of_others) - {word}:

@@ -113,15 +113,13 @@ class Operations:
 
     def set_trap(self, fault: str, target: str, trap: Trap) -> None:
         """Aim a trap at the operations with a target that are not idle. `end_trap` must follow."""
-        server, _, label = target.partition(": ")
+        named = target.partition(": ")[0]
         taps = self._dependencies.links.taps
-        if server not in taps:
-            server = DATABASE
-            label = target
+        server = named if named in taps else DATABASE
         if api := _api_of(target):
             self._set_rule(f"{fault}/{next(self._numbers)}", api, target, trap)
         elif server in taps:
-            trap.aims_at = lambda operation: self._is_own(server, label, self._general(operation))
+            trap.aims_at = lambda operation: self._is_own(server, target, self._general(operation))
             taps[server].set(trap)
 
     def end_trap(self, trap: Trap) -> None:
@@ -133,8 +131,8 @@ class Operations:
             if wire is not None:
                 wire.release(name)
 
-    def _is_own(self, server: str, label: str, operation: Operation) -> bool:
-        return operation.label == label and (server, operation) not in self._idle
+    def _is_own(self, server: str, target: str, operation: Operation) -> bool:
+        return trials.target(server, operation.label) == target and (server, operation) not in self._idle
 
     def _set_rule(self, name: str, api: Api, label: str, trap: Trap) -> None:
         """A rule cannot tell the offset commits of two programs apart, so it takes those of the usual sender."""

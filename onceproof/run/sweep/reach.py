@@ -31,14 +31,19 @@ def limits(
         yield f"the labels for {words.listed(coarse)} are coarser, since its protocol is encrypted or unknown"
 
 
-def swept_outputs(scenario: Scenario, kinds: Sequence[SampleKind], untried: Mapping[str, str]) -> dict[str, str]:
+def swept_outputs(
+    scenario: Scenario, recorded: SampleOperations, kinds: Sequence[SampleKind], untried: Mapping[str, str]
+) -> dict[str, str]:
     """Return the server of each output whose writes have all met a kill, a lost response and an error."""
+    if recorded.why_partial:
+        return {}
     single = (trial for trial in map(trials.parse, untried) if len(trial.strikes) == 1 and not trial.in_batch)
     open_targets = {trial.strikes[0].target for trial in single if trial.strikes[0].kind in _AS_UNDER_LOAD}
     writes = (write for kind in kinds for write in kind.writes)
     doubtful = {
         write.server or _KAFKA for write in writes if write.operation.is_coarse or target_of(write) in open_targets
     }
+    doubtful |= {idle.server or _KAFKA for idle in recorded.idle if idle.operation.is_write}
     return {output: server for output, server in _servers(scenario, kinds).items() if server not in doubtful}
 
 

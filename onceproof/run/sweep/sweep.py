@@ -20,7 +20,6 @@ from onceproof.harness.model.plans import trials
 from onceproof.harness.model.plans.plan import PlannedFault
 from onceproof.harness.model.plans.trials import Trial
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.record.campaign import OUT_OF_TIME
 from onceproof.harness.record.events import CalmEpisodesEnded, SeenOperation, Stalled, SweepEnded, TrialEnded
 from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.episodes.recording import NONE_RECORDED, Recording
@@ -37,6 +36,7 @@ _RECORDING_S = 90.0
 _COMMIT_S_MAX = 10.0  # a program that commits less often would spend the whole budget on waiting
 _SLOW_TRIAL_S = 5.0
 _OPERATIONS_MAX = 200  # of one trial in the history
+_OUT_OF_TIME = "the time budget was used up"
 _NOT_SENT = "the program did not send that operation this time"
 _AnyDifference = Difference | SharedDifference
 
@@ -56,6 +56,7 @@ class Sweep:
         self._kinds: dict[int, SampleKind] = {}
         self._tried: list[str] = []
         self._untried: dict[str, str] = {}
+        self._left_for_time: list[str] = []
         self._examined: set[tuple[str, str]] = set()  # the output and class of differences that ended no sweep
         self._calm = 0
         self._trial_s = 0.0
@@ -81,7 +82,7 @@ class Sweep:
         self._end(fault.id, why_ended, is_whole=not only)
         missing = f"its trial was not tried: {self._untried.get(only, why_ended)}" if only and not self._tried else None
         watch.fired()
-        watch.record(counted(len(self._tried), "trial"), missing=missing, hung=hung, recovered=False)
+        watch.record("the faults of the sweep", missing=missing, hung=hung, recovered=False)
         if self._context.plan.has_load:
             tools.crew.start_spares()
 
@@ -169,8 +170,9 @@ class Sweep:
         deadline = time.monotonic() + budget_s
         for trial in self._choice:
             if time.monotonic() > deadline:
-                self._untried[trial.name] = OUT_OF_TIME
-                return OUT_OF_TIME
+                self._left_for_time = [trial.name, *(later.name for later in self._choice)]
+                self._untried |= dict.fromkeys(self._left_for_time, _OUT_OF_TIME)
+                return _OUT_OF_TIME
             attempt, ended = self._attempt(trial)
             if ended.missed:
                 self._untried[trial.name] = ended.missed
@@ -281,10 +283,15 @@ class Sweep:
         limits = [f"the sweep has tried nothing, since {why_ended}"] if why_ended and not self._untried else []
         if is_whole and kinds:
             limits = list(reach.limits(scenario, self._recorded, kinds, self._episodes.outputs_reached))
-        swept = reach.swept_outputs(scenario, kinds, self._untried) if is_whole else {}
-        self._context.note(
-            SweepEnded(fault=fault, tried=self._tried, untried=self._untried, limits=limits, swept=swept)
+        ended = SweepEnded(
+            fault=fault,
+            tried=self._tried,
+            untried=self._untried,
+            left_for_time=self._left_for_time,
+            limits=limits,
+            swept=reach.swept_outputs(scenario, self._recorded, kinds, self._untried) if is_whole else {},
         )
+        self._context.note(ended)
         self._say(
             f"the sweep has tried {len(self._tried)} of {counted(len(self._tried) + len(self._untried), 'trial')}"
         )

@@ -25,6 +25,7 @@ class MongoDbReader:
     def __init__(self) -> None:
         self._frames = Frames(lambda data: _int32(data, 0) if len(data) >= 4 else None)
         self._request_id = bytes(4)
+        self._body: Mapping[str, Any] = {}
         self._bson = drivers.load("bson", "mongodb")
         self._any_dates = self._bson.CodecOptions(datetime_conversion=self._bson.DatetimeConversion.DATETIME_AUTO)
 
@@ -34,14 +35,24 @@ class MongoDbReader:
             code = _int32(message, 12)
             if code == _OP_MSG:
                 self._request_id = message[4:8]
-                yield from _of_command(self._bson.decode(_body(message), self._any_dates))
+                self._body = self._bson.decode(_body(message), self._any_dates)
+                yield from _of_command(self._body)
             elif code != _OP_QUERY:
                 raise UnreadableProtocol("it is encrypted or compressed")
 
     def refusal(self) -> bytes:
         """Return the error of a server that is shutting down."""
-        rest = self._request_id + _OP_MSG.to_bytes(4, "little") + bytes(5) + bytes(self._bson.encode(_SHUTDOWN))
+        error = bytes(self._bson.encode({**_SHUTDOWN, **_labels_of_error(self._body)}))
+        rest = self._request_id + _OP_MSG.to_bytes(4, "little") + bytes(5) + error
         return (8 + len(rest)).to_bytes(4, "little") + bytes(4) + rest
+
+
+def _labels_of_error(body: Mapping[str, Any]) -> dict[str, list[str]]:
+    """A driver repeats a write or a transaction only if the server's error has such a label."""
+    if "txnNumber" not in body:
+        return {}
+    is_within_transaction = body.get("autocommit") is False and next(iter(body)) not in _ENDS
+    return {"errorLabels": ["TransientTransactionError" if is_within_transaction else "RetryableWriteError"]}
 
 
 def _int32(data: bytes | bytearray, start: int) -> int:

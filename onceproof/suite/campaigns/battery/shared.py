@@ -17,7 +17,6 @@ from onceproof.harness.model.plans.cases import Case
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.spec import FAULTS_MAX
 from onceproof.harness.record.campaign import Outcome
-from onceproof.suite.campaigns.battery.sweeping import SWEEP
 from onceproof.suite.campaigns.shared_runs.trials import needs_fresh_start
 
 _RECOVERY_S, _RUN_S = 2.5, 25.0  # estimates: after a fault, and all else of a run
@@ -54,7 +53,7 @@ def drawn(case: Case, scenario: Scenario, seed: int) -> Case:
 
 def quick(case: Case) -> Case | None:
     """Return a plan as a quick battery tries it; None if that leaves it out."""
-    if case.quick is None or hits_brokers(case) or (needs_fresh_start(case) and case.id != SWEEP):
+    if case.quick is None or hits_brokers(case) or (needs_fresh_start(case) and not case.sweeps):
         return None
     faults = [keys | (case.quick if nth == 0 else {}) for nth, keys in enumerate(case.faults)]
     return replace(case, faults=faults, waits_s=0 if case.quick.get("skip_session") else case.waits_s)

@@ -31,7 +31,6 @@ from onceproof.suite.campaigns.battery.course import Course, plans_by_fault
 from onceproof.suite.campaigns.battery.page import Battery
 from onceproof.suite.campaigns.battery.plans import ABORTED, NO_FAULTS
 from onceproof.suite.campaigns.battery.sightings import Sightings
-from onceproof.suite.campaigns.battery.sweeping import SWEEP
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Job, Journal, Outcome, Runner, Runs, Say
 from onceproof.suite.campaigns.description import Description
 from onceproof.suite.campaigns.shared_runs.by_verdict import ByVerdict
@@ -156,7 +155,7 @@ class BatteryStrategy:
         waiting = [each for each in self._plans.values() if each.id not in outcomes]
         if self._only:
             return waiting
-        if self._quick and (sweep := [case for case in waiting if case.id == SWEEP]):
+        if self._quick and (sweep := [case for case in waiting if case.sweeps]):
             return sweep
         if self._may_open and (chosen := opening.plans_of(waiting)):
             self._announce([chosen])
@@ -245,8 +244,9 @@ class BatteryStrategy:
     def _reopen_sweep(self) -> None:
         """Go on with the trials for which a sweep that has passed had no time."""
         record = self.journal.record
-        if record.coverage and record.coverage.left_for_time and record.outcomes[SWEEP].status == "passed":
-            record.outcomes[SWEEP] = Outcome(case=SWEEP)
+        coverage = record.coverage
+        if coverage and coverage.left_for_time and record.outcomes[coverage.plan].status == "passed":
+            record.outcomes[coverage.plan] = Outcome(case=coverage.plan)
 
     def _succeed(self, last: CampaignRecord) -> None:
         """Note which plans of the last battery are repeated, and with which seeds."""
@@ -291,7 +291,7 @@ class BatteryStrategy:
                 or self._skips(case, "the cluster", plans.obstacle(case, loaded))
             ):
                 continue
-            scenario = self._scenario_of(self._as_swept(case) if case.id == SWEEP else case)
+            scenario = self._scenario_of(self._as_swept(case) if case.sweeps else case)
             if self._only or not self._skips(case, "the description", preflight.further_inputs(scenario)):
                 seed = self.journal.record.seeds.setdefault(case.id, self.journal.record.seed + len(self._jobs))
                 self._jobs[case.id] = scenario, seed
@@ -317,7 +317,7 @@ class BatteryStrategy:
     def _learn(self, outcome: Outcome, finished: FinishedRun) -> Outcome:
         """Take what the run without faults has shown."""
         record = self.journal.record
-        if outcome.case == SWEEP:
+        if self._plans[outcome.case].sweeps:
             return self._learn_from_sweep(outcome, finished)
         both = outcome.case == ABORTED and outcome.status == "passed" and record.habits is None
         if not self._only and (outcome.case == NO_FAULTS or both):
@@ -334,9 +334,9 @@ class BatteryStrategy:
         """A run that has not come to its first trial was one without faults."""
         record = self.journal.record
         events = finished.run.history.events()
-        record.coverage = sweeping.coverage_of(events, record.coverage)
+        record.coverage = sweeping.coverage_of(outcome.case, events, record.coverage)
         if trial := sweeping.failed_trial(finished.results, events):
-            alone = self._scenario_of(sweeping.with_keys(self._plans[SWEEP], {"trial": trial.trial}))
+            alone = self._scenario_of(sweeping.with_keys(self._plans[outcome.case], {"trial": trial.trial}))
             outcome.command = self._campaign.runner.repeat_command(alone, finished.results.seed)
             outcome.trial = trial_words.headline(trial)
             record.coverage = (record.coverage or Coverage()).model_copy(update={"failed": trial.trial})
@@ -355,7 +355,7 @@ class BatteryStrategy:
         if outcome.is_wrong:
             return outcome
         why = "; ".join(ended.limits if ended else ()) or "no sample causes an operation that can be told apart"
-        return Outcome(case=SWEEP, status="skipped", skipped_by="the sweep", says=[why], run=outcome.run)
+        return Outcome(case=outcome.case, status="skipped", skipped_by="the sweep", says=[why], run=outcome.run)
 
     def _take_habits(self, run: Run, shown: Habits) -> None:
         record = self.journal.record

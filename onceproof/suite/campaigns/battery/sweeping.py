@@ -9,22 +9,27 @@ from onceproof.harness.record.events import SweepEnded, TrialEnded
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Results
 
-SWEEP = "sweep"
-
 
 def with_keys(case: Case, keys: Keys) -> Case:
     """Return the plan of the sweep with further keys of its fault."""
     return replace(case, faults=[case.faults[0] | keys])
 
 
-def coverage_of(events: Events, earlier: Coverage | None) -> Coverage | None:
-    """Return what a run has covered, together with the `earlier` ones of a battery that is resumed."""
+def coverage_of(plan: str, events: Events, earlier: Coverage | None) -> Coverage | None:
+    """Return what the run of a plan has covered, together with the `earlier` ones of a battery that is resumed."""
     ended = events.first(SweepEnded)
     if ended is None:
         return earlier
-    tried = list(dict.fromkeys([*(earlier.tried if earlier else ()), *ended.tried]))
-    untried = {name: reason for name, reason in ended.untried.items() if name not in tried}
-    return Coverage(tried=tried, untried=untried, swept=ended.swept)
+    earlier = earlier or Coverage()
+    tried = list(dict.fromkeys([*earlier.tried, *ended.tried]))
+    missed = {name: reason for name, reason in earlier.untried.items() if name not in earlier.left_for_time}
+    return Coverage(
+        plan=plan,
+        tried=tried,
+        untried={name: reason for name, reason in (missed | ended.untried).items() if name not in tried},
+        left_for_time=[name for name in ended.left_for_time if name not in tried],
+        swept=earlier.swept if missed else ended.swept,
+    )
 
 
 def failed_trial(results: Results, events: Events) -> TrialEnded | None:
