@@ -121,6 +121,7 @@ nav:
       - Inputs: reference/inputs.md
       - Outputs: reference/outputs.md
       - Episodes: reference/episodes.md
+      - The sweep: reference/sweep.md
       - Requests: reference/requests.md
       - Models: reference/models.md
       - Stores: reference/stores.md

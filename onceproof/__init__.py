@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from onceproof.harness.context.context import FaultContext
     from onceproof.harness.context.dependencies.protocols import DependencyKind
     from onceproof.harness.context.fault import Drawn, Fault, Prepared, SelfTimed, Undo, Wired, Witness
+    from onceproof.harness.context.operations.operation import Operation
     from onceproof.harness.context.store import Disturbance, Place, Store, StoreChanged
     from onceproof.harness.model.applications.server_address import ServerAddress
     from onceproof.harness.model.plans.cases import Case, Observed
@@ -94,6 +95,7 @@ __all__ = [
     "Need",
     "Noted",
     "Observed",
+    "Operation",
     "Outcome",
     "Output",
     "Place",
@@ -157,6 +159,7 @@ _MODULES = {
     ),
     "harness.context.context": ("FaultContext",),
     "harness.context.dependencies.protocols": ("DependencyKind",),
+    "harness.context.operations.operation": ("Operation",),
     "harness.context.fault": ("Drawn", "Fault", "Prepared", "SelfTimed", "Undo", "Wired", "Witness"),
     "harness.context.store": ("Disturbance", "Place", "Store", "StoreChanged"),
     "harness.model.applications.server_address": ("ServerAddress",),

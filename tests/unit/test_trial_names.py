@@ -80,7 +80,7 @@ def test_the_sweep_spells_its_trials_as_a_run_does():
         ({"trial": "kill it"}, r"trial: allowed: the name of a trial.*got 'kill it'"),
         ({"trial": "1: refuse A\nB"}, r"trial: .*allowed: the name of a trial"),
         ({"trial": 7}, r"trial: .*7"),
-        ({"rest": [KILL, "kill it"]}, r"rest\[1\]: allowed: the name of a trial.*got 'kill it'"),
+        ({"rest": [KILL, "kill it"]}, r"rest.1: allowed: the name of a trial.*got 'kill it'"),
         ({"trial": KILL, "rest": [KILL]}, "rest: allowed only without `trial`"),
         ({"rest": KILL}, r"rest: .*list"),
         ({"budget_s": 0}, r"budget_s: .*1"),

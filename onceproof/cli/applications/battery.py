@@ -52,7 +52,9 @@ def add(subcommands: Any) -> None:
         "list` shows",
     )
     battery.add_argument(
-        "--quick", action="store_true", help="skip broker faults and long waits, and stop after the first finding"
+        "--quick",
+        action="store_true",
+        help="begin with the sweep, skip broker faults and long waits, and stop after the first finding",
     )
     battery.add_argument(
         "--only",
