@@ -41,6 +41,11 @@ def lacking_writes(event: TrialEnded) -> list[str]:
     return [target for target in dict.fromkeys(event.usual) if not reached[target]]
 
 
+def rarer_writes(event: TrialEnded) -> list[str]:
+    """Return the usual writes that have reached their servers less often than for one episode without a fault."""
+    return list(Counter(event.usual) - _reached(event))
+
+
 def repeated_writes(event: TrialEnded) -> list[str]:
     """Return the usual writes that have reached their servers more often than without a fault."""
     usual = Counter(event.usual * len(event.episodes))
@@ -82,14 +87,18 @@ def _sequel(event: TrialEnded) -> Iterator[str]:
     since = _killed_at(event, event.hits[-1]) if last.kind.startswith("kill") else event.hits[-1]
     earlier = [other for other in event.operations if other.at < since and other.action in _REACHING]
     lacking = lacking_writes(event)
-    if lacking and any(_OFFSET_COMMIT in other.label for other in earlier):
-        yield "It had committed the offset by then."
+    struck = {other.worker for other in event.operations if other.action}
+    commits = [other.label for other in earlier if _OFFSET_COMMIT in other.label and other.worker in struck]
+    if lacking and commits:
+        yield f"It had sent {_listed(commits)} by then."
     if lacking and any(other.label.startswith(_RESPONSE) for other in earlier):
         yield "It had responded to its caller by then."
     later = [other for other in _lasting(event.operations) if other.at > since]
     yield f"Then it sent {_listed([*map(target_of, later)])}." if later else "Then it sent no further write."
     if lacking:
         yield f"{_listed(lacking)} never reached {'its server' if len(lacking) == 1 else 'their servers'}."
+    if rarer := [target for target in rarer_writes(event) if target not in lacking]:
+        yield f"{_listed(rarer)} arrived less often than without a fault."
     if repeated := repeated_writes(event):
         yield f"{_listed(repeated)} arrived more often than without a fault."
 

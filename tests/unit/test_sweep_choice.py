@@ -111,9 +111,27 @@ def test_a_retry_of_the_usual_writes_needs_no_further_kill():
 COMPENSATION = ("api: POST /pay*", "UPDATE orders* -> answer", "api: POST /refund*", "INSERT INTO failures*")
 
 
-def test_a_compensation_is_killed_where_its_writes_so_far_are_new():
+def test_a_compensation_is_killed_at_each_of_its_writes():
     assert second_faults("1: refuse UPDATE orders", *COMPENSATION) == [
-        "1: refuse UPDATE orders; kill before INSERT INTO failures"
+        "1: refuse UPDATE orders; kill before api: POST /refund",
+        "1: refuse UPDATE orders; kill before INSERT INTO failures",
+    ]
+
+
+@pytest.mark.parametrize("acknowledgement", ["OffsetCommit of orders*", "response 202"])
+def test_a_retry_after_the_acknowledgement_of_its_input_is_killed(acknowledgement):
+    operations = ("api: POST /pay* -> answer", acknowledgement, "api: POST /pay*")
+    assert "1: refuse api: POST /pay; kill before api: POST /pay" in second_faults(
+        "1: refuse api: POST /pay", *operations
+    )
+
+
+def test_a_fault_that_the_same_operation_of_another_kind_has_met_comes_late():
+    choice = single_faults(kind("UPDATE orders*"), kind("UPDATE orders*", "UPDATE stock*", step=1))
+    assert having("lose the response", choice) == [
+        "1: lose the response to UPDATE orders",
+        "2: lose the response to UPDATE stock",
+        "2: lose the response to UPDATE orders",
     ]
 
 

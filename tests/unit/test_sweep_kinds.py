@@ -39,6 +39,12 @@ def test_samples_of_other_inputs_or_routes_are_other_kinds(steps):
     assert [step for step, _ in kinds(steps, [INSERTS, INSERTS])] == [0, 1]
 
 
+def test_a_write_that_comes_several_times_makes_another_kind():
+    steps = [event(type="Placed"), event(type="Placed"), event(type="Placed"), event(type="Paid")]
+    of_steps = [INSERTS * 3, INSERTS * 2, INSERTS, UPDATES]
+    assert kinds(steps, of_steps) == [(1, "Placed"), (2, "Placed"), (3, "Paid")]
+
+
 def test_a_sample_with_an_effect_is_preferred_to_its_repeat():
     standard = writing([effect("orders", "a")], [])
     assert kinds([event(), event()], [INSERTS, INSERTS], standard) == [(0, "sample 1")]

@@ -65,7 +65,7 @@ def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
         (
             "kill before",
             ["OffsetCommit of orders*", "response 201", f"{PAY}* -> withhold"],
-            "It had committed the offset by then. It had responded to its caller by then. "
+            "It had sent `OffsetCommit of orders` by then. It had responded to its caller by then. "
             f"Then it sent no further write. `{PAY}` never reached its server.",
         ),
         (
@@ -99,3 +99,9 @@ def test_each_episode_may_have_its_writes_and_any_number_of_offset_commits(episo
     operations = [f"{PAY}*"] * 2 + ["OffsetCommit of orders*"] * 3
     event = trial_ended(f"1: refuse {PAY}", *operations, usual=USUAL, episodes=episodes)
     assert trial_words.repeated_writes(event) == repeated
+
+
+def test_one_of_two_equal_writes_is_missed():
+    event = trial_ended(f"1: kill before {PAY}", f"{PAY}* -> withhold", f"{PAY}*", usual=[PAY, PAY])
+    assert trial_words.rarer_writes(event) == [PAY]
+    assert trial_words.account(event).endswith(f"`{PAY}` arrived less often than without a fault.")

@@ -65,7 +65,7 @@ def cause_of(event: TrialEnded, difference: Difference | SharedDifference) -> Ca
     """Return the cause of a difference that a trial has left."""
     kinds = [strike.kind for strike in trials.parse(event.trial).strikes[: len(event.hits)]]
     if isinstance(difference, SharedDifference):  # steps may move a total both ways, so its sign tells nothing
-        is_surplus = bool(trial_words.repeated_writes(event)) and not trial_words.lacking_writes(event)
+        is_surplus = bool(trial_words.repeated_writes(event)) and not trial_words.rarer_writes(event)
     else:
         is_surplus = difference.is_repeat or difference.cls == "duplicate"
     cause = OTHER
@@ -73,7 +73,7 @@ def cause_of(event: TrialEnded, difference: Difference | SharedDifference) -> Ca
         cause = OVERLAP if is_surplus else OTHER
     elif is_surplus:
         cause = REPEATED if trial_words.repeated_writes(event) else OTHER
-    elif trial_words.lacking_writes(event):
+    elif trial_words.rarer_writes(event):
         cause = GAP if kinds[-1].startswith("kill") else NOT_RETRIED
     times = [*event.hits, *(operation.at for operation in event.operations)]
     workers = sorted({operation.worker for operation in event.operations if operation.worker is not None})

@@ -20,7 +20,8 @@ def of_request(api: int, body: Body) -> Iterator[Operation]:
         for topic in sorted({topic for (topic, _), _ in partition_entries(body)}):
             yield Operation(f"{apis.NAMES[api]} of {topic}", is_write=is_plain, is_uncommitted=not is_plain)
     elif api == apis.END_TXN:
-        yield Operation("EndTxn (commit)" if body.get("committed") else "EndTxn (abort)", is_write=True)
+        is_commit = bool(body.get("committed"))
+        yield Operation("EndTxn (commit)" if is_commit else "EndTxn (abort)", is_write=is_commit)
     elif api in (apis.SHARE_FETCH, apis.SHARE_ACKNOWLEDGE):
         entries = partition_entries(body)
         for topic in sorted({topic for (topic, _), entry in entries if entry.get("acknowledgementBatches")}):

@@ -5,6 +5,8 @@ from typing import NamedTuple, Protocol, runtime_checkable
 
 from onceproof.harness.base.forwarding import Direction
 
+SUCCESS = "response 2"  # the beginning of the label of such a response to a caller
+
 
 class Operation(NamedTuple):
     """`label` is for a person, such as `COMMIT of orders+outbox`. It `is_write` if it can have a lasting effect.

@@ -17,7 +17,7 @@ class CommitPace:
         self._profile = profile
         self._lags: Mapping[Partition, int] = {}
         self._since = time.monotonic()
-        self._stays_behind = False
+        self.stays_behind = False
 
     def is_behind(self, lags: Mapping[Partition, int]) -> bool:
         """Take the present lags, and return whether they are worth waiting for."""
@@ -28,10 +28,10 @@ class CommitPace:
             return bool(lags)
         patience_s = UNTRACKED_S + (2 * self._profile.usual_interval_s or FIRST_COMMIT_S)
         has_stood = time.monotonic() - self._since > patience_s
-        self._stays_behind |= has_stood
+        self.stays_behind |= has_stood
         return not has_stood
 
     @property
     def is_quick(self) -> bool:
         """Whether an episode may wait for a commit at each of its steps, and still end in a few seconds."""
-        return 0 < self._profile.usual_interval_s < _QUICK_S and not self._stays_behind
+        return 0 < self._profile.usual_interval_s < _QUICK_S and not self.stays_behind

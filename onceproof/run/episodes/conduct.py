@@ -81,6 +81,15 @@ class EpisodeConduct:
         """Return whether the program has a lag."""
         return self._context.names.pipeline.has_lags and self._pace.is_behind(lags(self._context))
 
+    def has_lag(self) -> bool:
+        """Return whether it has any lag, also one of 1 that is no longer worth waiting for."""
+        return self._context.names.pipeline.has_lags and bool(lags(self._context))
+
+    @property
+    def stays_behind(self) -> bool:
+        """Whether a lag of 1 has ever stayed."""
+        return self._pace.stays_behind
+
     def groups(self, source: str) -> Collection[str]:
         """Return the consumer groups that commit offsets of a source."""
         pipeline = self._context.names.pipeline

@@ -32,6 +32,7 @@ _EVERY_S = 0.005
 _GRACE_S = 2.0  # between SIGTERM and SIGKILL
 _BLOCKED_S = 1.0  # without an operation, after which a successor is done, or waits for a lock
 _GAP_MAX_S = 1.5
+_TIMER_MARGIN_S = 0.5
 
 
 class DiffersWithoutFault(Exception):
@@ -47,6 +48,7 @@ class Tools:
     crew: Crew
     operations: Operations
     quiet_s: float
+    commit_interval_s: float
     patience_s: Callable[[], float]
     check: Callable[[], None]
 
@@ -77,19 +79,22 @@ class Attempt:
         if not bench.advance(self.sending, 0, step):
             self.finish()
             raise DiffersWithoutFault
-        if any(strike.kind in STOPPING for strike in self._trial.strikes):
-            bench.await_commits()  # or else earlier steps would come again
+        stops = self._trial.in_batch or any(strike.kind in STOPPING for strike in self._trial.strikes)
+        if stops or not self._tools.operations.ignores_commits:
+            bench.await_commits()  # or else earlier steps would come again, or their commit would meet the fault
         self._tools.operations.take_new()
         self._tools.operations.note_senders(self._kind.operations)
         self._tools.crew.begin_trial()
         try:
             self._send_under_faults()
-            self._until("the instances to be back", self._tools.crew.away)
             bench.await_effects(self.sending, step + 1, self._gap_s, needs_commits=bool(self._trial.strikes))
             self.is_as_killed = self._at_kill is not None and self._at_kill == bench.effects_of(self.sending.copies[0])
         finally:
             self._take_operations()
-        bench.advance(self.sending, step + 1, self.sending.copies[0].length)
+        length = self.sending.copies[0].length
+        bench.advance(self.sending, step + 1, length)
+        if bench.push_through():
+            bench.await_effects(self.sending, length, lambda: GLANCE_S, needs_commits=False)
 
     def finish(self) -> None:
         """Send the steps that are left, since the totals need whole episodes."""
@@ -99,7 +104,12 @@ class Attempt:
         usual = (recorded for recorded in self._kind.operations if target_of(recorded) == strike.target)
         has_error = all(map(can_be_refused, usual))
         action = _ACTIONS[strike.kind] if has_error or _ACTIONS[strike.kind] != "answer" else "close"
-        return Trap(action=action, skip=strike.nth - 1, lasts=strike.kind == "terminate")
+        lasts = strike.kind == "terminate" or self._awaits_timer(strike)
+        return Trap(action=action, skip=strike.nth - 1, lasts=lasts)
+
+    def _awaits_timer(self, strike: Strike) -> bool:
+        """A program that commits on a timer may do so while a write waits, and may retry that write meanwhile."""
+        return strike.kind == "kill-before" and self._tools.operations.ignores_commits
 
     def _send_under_faults(self) -> None:
         """A call ends only with its response, so it is made in a thread of its own."""
@@ -163,12 +173,23 @@ class Attempt:
             crew.terminate(senders, _GRACE_S)
         elif strike.kind in STOPPING:
             time.sleep(self._pause_s)  # its other threads go on, as they would
+            if self._awaits_timer(strike):
+                self._await_timer()
             crew.kill(senders)
             if trap is self._traps[-1] and self._tools.bench.asks_if_finished:
                 self._at_kill = self._tools.bench.effects_of(self.sending.copies[0])
         self._tools.operations.end_trap(trap)
         if strike.kind in STOPPING:
             crew.start(senders)
+
+    def _await_timer(self) -> None:
+        tools = self._tools
+        deadline = time.monotonic() + tools.commit_interval_s + _TIMER_MARGIN_S
+
+        def remaining() -> str:
+            return "" if time.monotonic() > deadline or tools.bench.is_at_rest(0, 0) else "it has a lag"
+
+        self._until("a commit on the program's timer", remaining)
 
     def _take_over(self, trap: Trap) -> None:
         """The paused instance goes on as soon as its successor is done, or makes no progress behind its lock."""

@@ -23,6 +23,8 @@ from onceproof.run.sweep.operations import Operations
 GLANCE_S = 0.04
 _EVERY_S = 0.02
 _LOOK_EVERY_S = 0.1
+_BACK_OFF_MAX_S = 30.0  # after which an input without its effects and without a commit may have been skipped
+_PUSHES_MAX = 5
 
 
 @dataclass(frozen=True)
@@ -36,7 +38,8 @@ class Sending:
 class Bench:
     """That of a run whose standard is measured. `patience_s` is how long the program may stay behind its inputs.
 
-    `check` raises if the run must end. `outcome` is that of all episodes when the last of them had come to rest.
+    `check` raises if the run must end, and `away` says which instances are not at work. `outcome` is that of all
+    episodes when the last of them had come to rest.
     """
 
     def __init__(
@@ -46,12 +49,15 @@ class Bench:
         *,
         patience_s: Callable[[], float],
         check: Callable[[], None],
+        away: Callable[[], str],
     ) -> None:
         assert episodes.effects.standard is not None
         self._episodes = episodes
         self._operations = operations
         self._patience_s = patience_s
         self._check = check
+        self._away = away
+        self._always_lags = episodes.stays_behind
         self._numbers = count(episodes.first_episode)
         self._errors: dict[Total, Decimal] = {}
         self.standard: Standard = episodes.effects.standard
@@ -92,7 +98,10 @@ class Bench:
         has_effects = False
 
         def remaining() -> str:
-            nonlocal behind_at, looked_at, has_effects
+            nonlocal began, behind_at, looked_at, has_effects
+            if away := self._away():
+                began = behind_at = time.monotonic()
+                return away
             quiet_s = time.monotonic() - max(began, self._operations.busy_at)
             is_restless = time.monotonic() - behind_at > self._restless_s
             is_due = time.monotonic() - looked_at > _LOOK_EVERY_S
@@ -105,7 +114,8 @@ class Bench:
             has_effects = self.has_effects(sending.copies, steps, self._look())
             looked_at = time.monotonic()
             is_at_rest = is_restless or min(quiet_s, looked_at - behind_at) >= self._episodes.quiet_s
-            return "" if has_effects or is_at_rest else "the episode lacks its effects"
+            may_back_off = not has_effects and looked_at - began < _BACK_OFF_MAX_S and self._is_stuck()
+            return "" if has_effects or (is_at_rest and not may_back_off) else "the episode lacks its effects"
 
         self._until("the effects of a single episode", remaining)
         return has_effects
@@ -113,6 +123,22 @@ class Bench:
     def await_commits(self) -> None:
         """Wait until the program has no lag. Raises DeadlineError."""
         self._until("a lag of 0", lambda: "it has not committed its inputs" if self._episodes.is_behind() else "")
+
+    def push_through(self) -> bool:
+        """Send whole episodes behind an input whose commit does not come, and return whether there was one.
+
+        A program need not repeat a commit that has failed, since its next one covers it. Raises DeadlineError.
+        """
+        pushes = 0
+        while pushes < _PUSHES_MAX and self._is_stuck():
+            pushes += 1
+            sending = self.begin(self.standard.steps - 1, self._episodes.partitions)
+            self.advance(sending, 0, self.standard.steps)
+            self.await_commits()
+        return pushes > 0
+
+    def _is_stuck(self) -> bool:
+        return not self._always_lags and not self._episodes.is_behind() and self._episodes.has_lag()
 
     def is_at_rest(self, since: float, quiet_s: float) -> bool:
         """Return whether the program has no lag, and has sent no operation for so long since a moment."""
@@ -174,6 +200,6 @@ class Bench:
 
     def _until(self, what: str, remaining: Callable[[], str]) -> None:
         def deadline_s() -> float:
-            return self._patience_s() + self._restless_s
+            return max(self._patience_s(), _BACK_OFF_MAX_S) + self._restless_s
 
         until_none(what, remaining, deadline_s=deadline_s, every_s=_EVERY_S, abort=self._check)

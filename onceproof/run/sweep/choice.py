@@ -1,7 +1,8 @@
 """The trials of a sweep, with the likeliest first.
 
-Two kills are equal if the same writes have taken effect before them. So a kill comes only before a write, and after
-the last one; and after a first fault, only where the writes so far are a set that no other kill has met.
+Two kills are equal if the same writes and acknowledgements have taken effect before them. So a kill comes only before a
+write, and after the last one. After a first fault, it comes only where those are a set that no other kill has met, or
+at a write that is not usual, since other threads may go on while that waits.
 """
 
 import heapq
@@ -9,8 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import count
 
-from onceproof.harness.context.operations.kafka import OFFSET_COMMIT
-from onceproof.harness.context.operations.operation import Operation, Recorded
+from onceproof.harness.context.operations.operation import SUCCESS, Operation, Recorded
 from onceproof.harness.context.operations.trap import AT_RESPONSE
 from onceproof.harness.model.plans.trials import Kind, Strike, Trial
 from onceproof.run.sweep.kinds import SampleKind
@@ -44,6 +44,7 @@ class Choice:
         self._known: set[Trial] = set()
         self._first_kinds: dict[tuple[Kind, str, Operation], int] = {}
         self._killed_after: dict[int, set[_Written]] = {}
+        self._killed_at: dict[int, set[str]] = {}
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -87,8 +88,10 @@ class Choice:
 
     def know(self, kind: SampleKind) -> None:
         """Take the kills at the usual writes of a kind for tried."""
-        lengths = range(len(kind.writes) + 1)
-        self._killed_after[kind.step] = {_written(kind.writes[:length]) for length in lengths}
+        places = [index for index, recorded in enumerate(kind.operations) if recorded.operation.is_write]
+        beginnings = (kind.operations[:length] for length in (*places, len(kind.operations)))
+        self._killed_after[kind.step] = set(map(_written, beginnings))
+        self._killed_at[kind.step] = set(map(target_of, kind.writes))
 
     def add_second_faults(self, trial: Trial, operations: Sequence[Recorded], hit_at: float) -> None:
         """Add a kill at each write after the only fault of a trial, unless it equals another kill."""
@@ -96,12 +99,14 @@ class Choice:
         if others or trial.in_batch or first.kind not in _WITH_SECOND_FAULT:
             return
         killed_after = self._killed_after[trial.step]
+        killed_at = self._killed_at[trial.step]
         later = [recorded for recorded in operations if recorded.at > hit_at]
         earlier = [recorded for recorded in operations if recorded.at <= hit_at]
         for index, (recorded, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
             written = _written([*earlier, *later[:index]])
-            if recorded.operation.is_write and written not in killed_after:
+            if recorded.operation.is_write and (written not in killed_after or target_of(recorded) not in killed_at):
                 killed_after.add(written)
+                killed_at.add(target_of(recorded))
                 second = Strike("kill-before", target_of(recorded), nth)
                 self.add(Trial(trial.step, (first, second)), _RANK_OF_SECOND_FAULTS)
 
@@ -140,6 +145,6 @@ def _first_of_transaction(until_write: Sequence[Recorded]) -> Recorded:
 
 
 def _written(operations: Sequence[Recorded]) -> _Written:
-    """Return the writes that have taken effect. An offset commit races with a relay, and so is left out."""
-    writes = (recorded for recorded in operations if recorded.operation.is_write and recorded.action in _TAKING_EFFECT)
-    return frozenset((write.server, write.operation) for write in writes if OFFSET_COMMIT not in write.operation.label)
+    """Return the writes that have taken effect, and the response to a caller if that has told of a success."""
+    lasting = (other for other in operations if other.operation.is_write or other.operation.label.startswith(SUCCESS))
+    return frozenset((other.server, other.operation) for other in lasting if other.action in _TAKING_EFFECT)

@@ -1,4 +1,7 @@
-"""Samples that cause the same operations are of one kind, and the sweep tries one sample of each kind."""
+"""Samples that cause the same operations are of one kind, and the sweep tries one sample of each kind.
+
+A write that comes several times has gaps that a single one lacks, so that makes another kind.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -35,8 +38,9 @@ def kinds_of(
 
     def likeness(step: int) -> tuple[object, ...]:
         sample = renaming.steps[step]
-        operations = frozenset((recorded.server, recorded.operation) for recorded in of_steps[step])
-        return sample.source, sample.call and sample.call.name, operations
+        times = Counter((recorded.server, recorded.operation) for recorded in of_steps[step])
+        repeated_writes = frozenset(sent for sent in times if sent[1].is_write and times[sent] > 1)
+        return sample.source, sample.call and sample.call.name, frozenset(times), repeated_writes
 
     def visibility(step: int) -> tuple[bool, bool, int]:
         """Damage shows best where the episode's end still has what the step has written."""

@@ -3,6 +3,7 @@
 A trap for Kafka is a rule of the request proxy, and any other is set at the tap of its server.
 """
 
+import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
@@ -50,7 +51,10 @@ def _api_of(target: str) -> Api | None:
 
 
 class Operations:
-    """Those of one run, from before its instances start. `busy_at` is the time of the last one that is not idle."""
+    """Those of one run, from before its instances start. `busy_at` is the time of the last one that is not idle.
+
+    It `ignores_commits` of offsets if the program makes them on a timer.
+    """
 
     def __init__(self, context: FaultContext) -> None:
         assert isinstance(context.workers, Instances)
@@ -59,13 +63,14 @@ class Operations:
         self._dependencies.on_operation = self._add
         self._topics = TopicNames(context.cluster.admin.topic_names)
         self._recorded: list[Recorded] = []
+        self._taking = threading.Lock()
         self._idle: Collection[tuple[str, Operation]] = ()
         self._rules: dict[str, _Rule] = {}
         self._numbers = count(1)
         self._senders: dict[str, int | None] = {}
         self._last_of_workers: dict[int | None, float] = {}
         self._is_recording = True
-        self._ignores_commits = False
+        self.ignores_commits = False
         self._is_looking = False
         self.busy_at = 0.0
         context.history.listen(self._on_event)
@@ -82,14 +87,15 @@ class Operations:
         wire = self._context.cluster.wire
         assert wire is not None
         wire.settle()
-        new = self._recorded.copy()
-        del self._recorded[: len(new)]
+        with self._taking:
+            new = self._recorded.copy()
+            del self._recorded[: len(new)]
         return new
 
     def ignore(self, idle: Iterable[Recorded], *, commits: bool) -> None:
         """Take operations like these for idle ones from now on, and perhaps all offset `commits`."""
         self._idle = {(recorded.server, recorded.operation) for recorded in idle}
-        self._ignores_commits = commits
+        self.ignores_commits = commits
 
     def unrecorded(self, look: Callable[[], Result]) -> Result:
         """Return the result of a look that calls the program. Reads during it are taken for ours."""
@@ -149,7 +155,7 @@ class Operations:
             requests=int(not trap.lasts),
             skip=trap.skip,
             answer={"error": _ERRORS[api], "at_partitions": api != "EndTxn"} if trap.action == "answer" else {},
-            topics=self._names_and_ids(label.rpartition(" ")[2]) if api == "Produce" else (),
+            topics=self._names_and_ids(label.rpartition(" ")[2]) if api != "EndTxn" else (),
         )
 
     def note_senders(self, recorded: Iterable[Recorded]) -> None:
@@ -165,7 +171,8 @@ class Operations:
             return
         worker = topology.worker_of_link(event.link)
         if isinstance(event, RequestMatched):
-            self._mark_last(rule, worker)
+            with self._taking:
+                self._mark_last(rule, worker)
         if isinstance(event, RequestDropped) == (rule.trap.action in AT_RESPONSE):
             rule.trap.hit(worker)
 
@@ -182,7 +189,7 @@ class Operations:
             return
         operation = self._general(recorded.operation) if recorded.server else self._on_kafka(recorded.operation)
         self._last_of_workers[recorded.worker] = recorded.at
-        is_late_commit = self._ignores_commits and operation.label.startswith(kafka.OFFSET_COMMIT)
+        is_late_commit = self.ignores_commits and operation.label.startswith(kafka.OFFSET_COMMIT)
         is_our_read = self._is_looking and not (operation.is_write or operation.is_uncommitted)
         if not (is_late_commit or is_our_read or (recorded.server, operation) in self._idle):
             self._recorded.append(recorded._replace(operation=operation))

@@ -34,6 +34,7 @@ from onceproof.run.sweep.operations import Operations, target_of
 _MARGIN_S = 30.0
 _RECORDING_S = 90.0
 _COMMIT_S_MAX = 10.0  # a program that commits less often would spend the whole budget on waiting
+_USUAL_COMMIT_S = 5.0  # auto.commit.interval.ms
 _SLOW_TRIAL_S = 5.0
 _OPERATIONS_MAX = 200  # of one trial in the history
 _OUT_OF_TIME = "the time budget was used up"
@@ -69,6 +70,9 @@ class Sweep:
         with watch.following(), closing(self._operations):
             try:
                 why_ended = self._prepare(only, rest) or self._try_all(budget_s, is_whole=not only)
+                if self._tried or self._untried:
+                    tools.bench.await_commits()
+                    tools.bench.push_through()
             except DiffersWithoutFault:
                 why_ended = "an episode has differed without a fault"
             except WorkloadError:
@@ -91,22 +95,27 @@ class Sweep:
             self._context.check_aborted()
             self._episodes.check()
 
+        def patience_s() -> float:
+            return watch.patience_s
+
+        crew = Crew(self._context, self._operations, check)
+        tracker = self._context.workers.tracker
         return Tools(
             fault=fault,
-            bench=Bench(self._episodes, self._operations, patience_s=lambda: watch.patience_s, check=check),
-            crew=Crew(self._context, self._operations, check),
+            bench=Bench(self._episodes, self._operations, patience_s=patience_s, check=check, away=crew.away),
+            crew=crew,
+            commit_interval_s=(tracker.profile.usual_interval_s if tracker else 0) or _USUAL_COMMIT_S,
             operations=self._operations,
             quiet_s=self._episodes.quiet_s,
-            patience_s=lambda: watch.patience_s,
+            patience_s=patience_s,
             check=check,
         )
 
     def _prepare(self, only: str, rest: Sequence[str]) -> str:
         """Record the operations and choose the trials, unless some are named. Return why there can be none."""
         bench = self._tools.bench
-        tracker = self._context.workers.tracker
-        if tracker and tracker.profile.usual_interval_s > _COMMIT_S_MAX:
-            return f"the program commits only every {tracker.profile.usual_interval_s:.0f} s"
+        if self._tools.commit_interval_s > _COMMIT_S_MAX:
+            return f"the program commits only every {self._tools.commit_interval_s:.0f} s"
         self._tools.crew.stop_spares(self._tools.patience_s)
         self._record()
         renaming = self._episodes.renaming

@@ -29,7 +29,7 @@ import org.apache.kafka.common.protocol.Errors;
  * </pre>
  *
  * With {@code versions} and {@code only}, a rule takes only those requests to which a broker can give its error.
- * With {@code topics}, names and ids, it takes only a Produce that has a batch for one of them.
+ * With {@code topics}, names and ids, it takes only a Produce or a commit of offsets for one of them.
  * A rule for ShareAcknowledge takes the requests that have acknowledgements, so also a ShareFetch with some.
  */
 final class Rule {
@@ -79,7 +79,7 @@ final class Rule {
         boolean ofApi = api == ApiKeys.SHARE_ACKNOWLEDGE.id ? Decoder.acknowledges(request) : request.api == api;
         boolean meant = released.getCount() > 0 && ofApi && links.contains(link)
             && request.client.startsWith(client);
-        if (!meant || requests > 0 && matched == requests || !writesToTopics(request) || !fits(request)) {
+        if (!meant || requests > 0 && matched == requests || !isForTopics(request) || !fits(request)) {
             return false;
         }
         if (skip > 0) {
@@ -95,13 +95,15 @@ final class Rule {
         matched--;
     }
 
-    private boolean writesToTopics(Frame request) {
+    private boolean isForTopics(Frame request) {
         if (topics.isEmpty()) {
             return true;
         }
-        for (JsonNode batch : request.body().path("batches")) {
-            if (topics.contains(batch.path("topic").asText()) || topics.contains(batch.path("topicId").asText())) {
-                return true;
+        for (JsonNode entry : request.body().path(request.api == ApiKeys.PRODUCE.id ? "batches" : "topics")) {
+            for (String key : new String[] {"topic", "name", "topicId"}) {
+                if (topics.contains(entry.path(key).asText())) {
+                    return true;
+                }
             }
         }
         return false;
