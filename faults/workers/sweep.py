@@ -89,7 +89,7 @@ class Sweep:
             alone=True,
             quick={"budget_s": _QUICK_BUDGET_S},
             waits_s=100,
-            does="Each operation of a sample met a kill, a lost request or response, an error and a second instance.",
+            does="The operations of the samples met kills, lost messages, errors and a second instance, in turn.",
         )
 
     def inject(self, _context: FaultContext, _fault: PlannedFault[SweepSpec]) -> Undo:

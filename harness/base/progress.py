@@ -58,10 +58,18 @@ class Progress(AbstractContextManager["Progress"]):
         self._watch_silence()
         self._show_phase(name)
 
+    def count_from(self, moment: float) -> None:
+        """Let the seconds before each further line count from a time of the monotonic clock."""
+        self._started = moment
+
     def say(self, text: str) -> None:
         """Print one line, preceded by the seconds since the start, without the control characters of the text."""
+        self.say_since(self._started, text)
+
+    def say_since(self, start: float, text: str) -> None:
+        """Print one line with the seconds since another start."""
         self._said_at = time.monotonic()
-        self._print(f"{self._said_at - self._started:6.1f} s  {shown(text)}")
+        self._print(f"{self._said_at - start:6.1f} s  {shown(text)}")
 
     def live(self, text: str) -> None:
         """Show current figures in the status line; without a terminal, do nothing."""
@@ -152,7 +160,7 @@ class NamedProgress(Progress):
     def say(self, text: str) -> None:
         """Print one line."""
         self._said_at = time.monotonic()
-        self._whole.say(f"{self._name}: {text}")
+        self._whole.say_since(self._started, f"{self._name}: {text}")
 
     def break_silence(self, line: str) -> None:
         """Show why there has been no line."""

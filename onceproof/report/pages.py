@@ -1,5 +1,7 @@
 """The templates, styles and scripts of the pages that onceproof writes or serves."""
 
+import html
+import re
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -16,7 +18,7 @@ def environment(*, autoescape: bool = True, **options: Any) -> jinja2.Environmen
     """Return the environment of the templates, in which a missing value is an error; `options` are Jinja's own."""
     loader = jinja2.FileSystemLoader(FOLDER)
     made = jinja2.Environment(loader=loader, autoescape=autoescape, undefined=jinja2.StrictUndefined, **options)
-    made.filters |= {"sentence": sentence, "place": place_of}
+    made.filters |= {"sentence": sentence, "with_code": with_code, "place": place_of}
     return made
 
 
@@ -26,6 +28,11 @@ def sentence(text: str) -> str:
         return ""
     named = not text.split(maxsplit=1)[0].isalpha()
     return f"{text if named else text[:1].upper() + text[1:]}."
+
+
+def with_code(text: str) -> str:
+    """Return a text as HTML, in which only what stands between backticks is marked up."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", html.escape(text))
 
 
 def text(*names: str) -> str:

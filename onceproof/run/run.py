@@ -339,6 +339,7 @@ class Run:
         Raises DeadlineError when a process, the group or a fault misses its deadline, and immediately when a process
         crashes.
         """
+        self.progress.count_from(self.history.events()[0].at)  # as its pages and findings do
         self.progress.phase("work")
         self.progress.about_wait = self._about_wait
         try:
@@ -351,6 +352,7 @@ class Run:
                 "starts)"
             )
             self._start_over()
+            self.progress.count_from(self.history.events()[0].at)
             self._work()
 
     def _start_over(self) -> None:

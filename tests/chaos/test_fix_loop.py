@@ -50,7 +50,7 @@ def test_a_finding_ends_the_faults_and_its_fix_is_checked_warm(tmp_path):
     assert "healed" not in shown
     assert "healed" in (runs / "battery.log").read_text()
     record = campaign.read(runs)
-    assert [(outcome.case, outcome.classes) for outcome in record.wrong] == [("kill-before-write", ["lost"])]
+    assert [(outcome.case, outcome.classes) for outcome in record.wrong] == [("sweep", ["lost"])]
     assert record.runs == 1
     assert not (runs / "latest" / "control").exists()
     events = [json.loads(line) for line in (runs / "latest" / "history.jsonl").read_text().splitlines()]
@@ -59,6 +59,6 @@ def test_a_finding_ends_the_faults_and_its_fix_is_checked_warm(tmp_path):
     description = draft / "app.toml"
     description.write_text(description.read_text().replace('"no-wait"', '"wait"'))
     shown = at_a_terminal(draft, "battery", "app.toml", "--last-failed", "--keep", ONCEPROOF_KEEP_S="5")
-    assert "PASSED: nothing was found; 1 plan passed" in shown
+    assert "PASSED: nothing was found; 1 of 1 trial tried, 1 plan passed" in shown
     assert (paths.kept_spark_dir() / "jvm.json").read_text() == jvm
     until("what was kept to end", lambda: not cleanup.known() and not paths.kept_spark_dir().exists(), deadline_s=90)

@@ -118,6 +118,21 @@ def test_a_compensation_is_killed_at_each_of_its_writes():
     ]
 
 
+def test_a_recovery_that_writes_in_another_order_is_killed_in_between():
+    operations = ("api: POST /pay* -> withhold", "UPDATE orders*", "api: POST /pay*")
+    assert second_faults("1: kill before api: POST /pay", *operations) == [
+        "1: kill before api: POST /pay; kill before api: POST /pay"
+    ]
+
+
+def test_only_the_write_next_to_an_unusual_one_is_killed():
+    operations = ("api: POST /pay* -> withhold", "INSERT INTO starts*", "api: POST /pay*", "UPDATE orders*")
+    assert second_faults("1: kill before api: POST /pay", *operations) == [
+        "1: kill before api: POST /pay; kill before INSERT INTO starts",
+        "1: kill before api: POST /pay; kill before api: POST /pay",
+    ]
+
+
 @pytest.mark.parametrize("acknowledgement", ["OffsetCommit of orders*", "response 202"])
 def test_a_retry_after_the_acknowledgement_of_its_input_is_killed(acknowledgement):
     operations = ("api: POST /pay* -> answer", acknowledgement, "api: POST /pay*")

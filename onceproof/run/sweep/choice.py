@@ -1,8 +1,8 @@
 """The trials of a sweep, with the likeliest first.
 
-Two kills are equal if the same writes and acknowledgements have taken effect before them. So a kill comes only before a
-write, and after the last one. After a first fault, it comes only where those are a set that no other kill has met, or
-at a write that is not usual, since other threads may go on while that waits.
+Two kills are equal if the same writes have taken effect before them. So a kill comes only before a write, and after
+the last one. After a first fault, it comes only in the gaps that the fault has opened: before and after a write that is
+not usual, and before one that a later write or acknowledgement has overtaken.
 """
 
 import heapq
@@ -16,7 +16,7 @@ from onceproof.harness.model.plans.trials import Kind, Strike, Trial
 from onceproof.run.sweep.kinds import SampleKind
 from onceproof.run.sweep.operations import can_be_refused, target_of
 
-_Written = frozenset[tuple[str, Operation]]
+_Sent = tuple[str, Operation]
 _RANKS: dict[Kind, int] = {
     "kill-before": 0,
     "kill-after": 0,
@@ -43,8 +43,8 @@ class Choice:
         self._numbers = count()
         self._known: set[Trial] = set()
         self._first_kinds: dict[tuple[Kind, str, Operation], int] = {}
-        self._killed_after: dict[int, set[_Written]] = {}
-        self._killed_at: dict[int, set[str]] = {}
+        self._usual: dict[int, list[Recorded]] = {}
+        self._gaps: set[tuple[int, _Sent, frozenset[_Sent]]] = set()
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -88,26 +88,22 @@ class Choice:
 
     def know(self, kind: SampleKind) -> None:
         """Take the kills at the usual writes of a kind for tried."""
-        places = [index for index, recorded in enumerate(kind.operations) if recorded.operation.is_write]
-        beginnings = (kind.operations[:length] for length in (*places, len(kind.operations)))
-        self._killed_after[kind.step] = set(map(_written, beginnings))
-        self._killed_at[kind.step] = set(map(target_of, kind.writes))
+        self._usual[kind.step] = list(filter(_lasts, kind.operations))
 
     def add_second_faults(self, trial: Trial, operations: Sequence[Recorded], hit_at: float) -> None:
-        """Add a kill at each write after the only fault of a trial, unless it equals another kill."""
+        """Add a kill in each gap that the only fault of a trial has opened, unless another trial has one there."""
         [first, *others] = trial.strikes
         if others or trial.in_batch or first.kind not in _WITH_SECOND_FAULT:
             return
-        killed_after = self._killed_after[trial.step]
-        killed_at = self._killed_at[trial.step]
         later = [recorded for recorded in operations if recorded.at > hit_at]
         earlier = [recorded for recorded in operations if recorded.at <= hit_at]
-        for index, (recorded, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
-            written = _written([*earlier, *later[:index]])
-            if recorded.operation.is_write and (written not in killed_after or target_of(recorded) not in killed_at):
-                killed_after.add(written)
-                killed_at.add(target_of(recorded))
-                second = Strike("kill-before", target_of(recorded), nth)
+        for index, (write, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
+            usual = _of_sender(self._usual[trial.step], write)
+            surprises = _surprises(_sent(write), _of_sender([*earlier, *later[:index]], write), usual)
+            gap = trial.step, _sent(write), surprises
+            if write.operation.is_write and (surprises or _sent(write) not in usual) and gap not in self._gaps:
+                self._gaps.add(gap)
+                second = Strike("kill-before", target_of(write), nth)
                 self.add(Trial(trial.step, (first, second)), _RANK_OF_SECOND_FAULTS)
 
     def add_batch(self, kind: SampleKind, operations: Sequence[Recorded], episodes: int) -> None:
@@ -144,7 +140,26 @@ def _first_of_transaction(until_write: Sequence[Recorded]) -> Recorded:
     return first if write.server else write
 
 
-def _written(operations: Sequence[Recorded]) -> _Written:
-    """Return the writes that have taken effect, and the response to a caller if that has told of a success."""
-    lasting = (other for other in operations if other.operation.is_write or other.operation.label.startswith(SUCCESS))
-    return frozenset((other.server, other.operation) for other in lasting if other.action in _TAKING_EFFECT)
+def _sent(recorded: Recorded) -> _Sent:
+    return recorded.server, recorded.operation
+
+
+def _lasts(recorded: Recorded) -> bool:
+    """Return whether it is a write that has taken effect, or a response that has told its caller of a success."""
+    is_lasting = recorded.operation.is_write or recorded.operation.label.startswith(SUCCESS)
+    return is_lasting and recorded.action in _TAKING_EFFECT
+
+
+def _of_sender(operations: Sequence[Recorded], write: Recorded) -> list[_Sent]:
+    """Return the lasting operations that the sender of a write may have sent. A kill stops no other program."""
+    own = (other for other in operations if other.worker == write.worker or None in (other.worker, write.worker))
+    return [_sent(other) for other in own if _lasts(other)]
+
+
+def _surprises(write: _Sent, before: Sequence[_Sent], usual: Sequence[_Sent]) -> frozenset[_Sent]:
+    """Return an unusual write just before a write, and the usual ones that have overtaken it."""
+    unusual = set(before[-1:]).difference(usual)
+    if write not in usual or write in before:
+        return frozenset(unusual)
+    overtaking = set(before).intersection(usual).difference(usual[: usual.index(write)])
+    return frozenset(unusual | overtaking)
