@@ -52,10 +52,10 @@ class History:
         self._older, self._events = Index(), list[Event]()
         self._whole_file = not self._file.tell()
         self._listeners: list[Callable[[Event], None]] = []
-        at = time.monotonic()
+        self.began_at = time.monotonic()
         ahead_s = max(time.time() - time.monotonic() for _ in range(3))  # another thread may run between two readings
-        wall = datetime.fromtimestamp(at + ahead_s, UTC).isoformat()
-        self._add([self._entry("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)])
+        wall = datetime.fromtimestamp(self.began_at + ahead_s, UTC).isoformat()
+        self._add([self._entry("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), self.began_at)])
 
     @property
     def folder(self) -> Path:

@@ -339,7 +339,7 @@ class Run:
         Raises DeadlineError when a process, the group or a fault misses its deadline, and immediately when a process
         crashes.
         """
-        self.progress.count_from(self.history.events()[0].at)  # as its pages and findings do
+        self.progress.count_from(self.history.began_at)  # as its pages and findings do
         self.progress.phase("work")
         self.progress.about_wait = self._about_wait
         try:
@@ -352,7 +352,7 @@ class Run:
                 "starts)"
             )
             self._start_over()
-            self.progress.count_from(self.history.events()[0].at)
+            self.progress.count_from(self.history.began_at)
             self._work()
 
     def _start_over(self) -> None:
@@ -463,6 +463,8 @@ class Run:
         self._writes.begin()
 
     def _begin_load(self) -> None:
+        if self._operations:
+            self._operations.note_start()
         if self.names.pipeline.expectation.episodes:
             early = (fault.traits for fault in self.plan.faults if fault.traits.before_load)
             hits_first_batch = self._faults and not all(traits.before_start or traits.sweeps for traits in early)

@@ -16,6 +16,7 @@ from onceproof.harness.model.plans import plan
 from onceproof.harness.record import history
 from onceproof.harness.record.events import FaultBegins, Stalled
 from onceproof.verifiers.evidence import episode_reasons
+from onceproof.verifiers.evidence.trial_causes import Trials
 from tests.episode_data import EpisodeData
 from tests.mutants.episode_run import EpisodeRun
 from tests.packing import Found
@@ -94,7 +95,8 @@ def _calm(stored, since):
 
 
 def _told(found, blamed, undisturbed):
-    told = Found(reasons=[reason.says for reason in episode_reasons.of_outcome(found, blamed, undisturbed)])
+    reasons = episode_reasons.of_outcome(found, blamed, undisturbed, Trials(history.Events()))
+    told = Found(reasons=[reason.says for reason in reasons])
     of_episodes = [(copy.episode, difference) for copy, difference in found.damages]
     for episode, difference in [*of_episodes, *((SHARED, total) for total in found.shared)]:
         if blamed.is_proved(difference):

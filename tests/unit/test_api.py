@@ -11,7 +11,8 @@ from tests import fresh
 NAMES = """
 Aggregate Audit BadInput CampaignRecord Case Cause Check CheckResult Claim ClusterSpec CompletedRun DeadlineError
 DependencyKind Disturbance Drawn Episode Events Fault FaultContext FaultSpec FaultTarget FaultTraits Finding FolderSpec
-Gap HarnessError Judged Limit Lint Mistake Need Noted Observed Outcome Output Place PlannedFault Prepared Reason Results
+Gap HarnessError Judged Limit Lint Mistake Need Noted Observed Operation Outcome Output Place PlannedFault Prepared
+Reason Results
 Row Run SampleLoad Scenario SelfTimed ServerAddress Source State Store StoreChanged StoreSpec StoreTraits Strategy
 Surplus System Tables Unavailable Undo UnreadableStore Wired Wiring Witness Workload WorkloadError Written audit finding
 load_scenario one_on_each read_results reconcile run_campaign run_scenario verify

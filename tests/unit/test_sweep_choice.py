@@ -125,6 +125,22 @@ def test_a_recovery_that_writes_in_another_order_is_killed_in_between():
     ]
 
 
+def test_a_further_write_is_killed_both_with_and_without_the_write_that_has_failed():
+    choice = Choice()
+    choice.know(PAYMENT)
+    for fault, action in (
+        ("lose the response to", "drop-response"),
+        ("refuse", "answer"),
+        ("lose the request", "close"),
+    ):
+        operations = recorded(f"api: POST /pay* -> {action}", "Produce to retries*")
+        choice.add_second_faults(trials.parse(f"1: {fault} api: POST /pay"), operations, 1.1)
+    assert names(choice) == [
+        "1: lose the response to api: POST /pay; kill before Produce to retries",
+        "1: refuse api: POST /pay; kill before Produce to retries",
+    ]
+
+
 def test_only_the_write_next_to_an_unusual_one_is_killed():
     operations = ("api: POST /pay* -> withhold", "INSERT INTO starts*", "api: POST /pay*", "UPDATE orders*")
     assert second_faults("1: kill before api: POST /pay", *operations) == [

@@ -44,7 +44,7 @@ class Choice:
         self._known: set[Trial] = set()
         self._first_kinds: dict[tuple[Kind, str, Operation], int] = {}
         self._usual: dict[int, list[Recorded]] = {}
-        self._gaps: set[tuple[int, _Sent, frozenset[_Sent]]] = set()
+        self._gaps: set[tuple[int, _Sent, frozenset[_Sent], frozenset[_Sent]]] = set()
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -99,8 +99,9 @@ class Choice:
         earlier = [recorded for recorded in operations if recorded.at <= hit_at]
         for index, (write, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
             usual = _of_sender(self._usual[trial.step], write)
-            surprises = _surprises(_sent(write), _of_sender([*earlier, *later[:index]], write), usual)
-            gap = trial.step, _sent(write), surprises
+            before = _of_sender([*earlier, *later[:index]], write)
+            surprises = _surprises(_sent(write), before, usual)
+            gap = trial.step, _sent(write), surprises, frozenset(before).intersection(usual)
             if write.operation.is_write and (surprises or _sent(write) not in usual) and gap not in self._gaps:
                 self._gaps.add(gap)
                 second = Strike("kill-before", target_of(write), nth)

@@ -65,6 +65,7 @@ class Operations:
         self._recorded: list[Recorded] = []
         self._taking = threading.Lock()
         self._idle: Collection[tuple[str, Operation]] = ()
+        self._at_start: set[tuple[str, Operation]] = set()
         self._rules: dict[str, _Rule] = {}
         self._numbers = count(1)
         self._senders: dict[str, int | None] = {}
@@ -91,6 +92,15 @@ class Operations:
             new = self._recorded.copy()
             del self._recorded[: len(new)]
         return new
+
+    def note_start(self) -> None:
+        """Take the operations so far for those that the program makes at a start without any work."""
+        self._at_start = {(recorded.server, recorded.operation) for recorded in self.take_new()}
+
+    def without_start(self, recorded: Iterable[Recorded], usual: Iterable[Recorded]) -> list[Recorded]:
+        """Return some operations without those of a mere start, such as a migration, unless these are `usual`."""
+        left_out = self._at_start.difference((other.server, other.operation) for other in usual)
+        return [other for other in recorded if (other.server, other.operation) not in left_out]
 
     def ignore(self, idle: Iterable[Recorded], *, commits: bool) -> None:
         """Take operations like these for idle ones from now on, and perhaps all offset `commits`."""

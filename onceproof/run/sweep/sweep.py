@@ -188,7 +188,8 @@ class Sweep:
             else:
                 self._tried.append(trial.name)
             if attempt.hits and is_whole and not ended.differs:
-                self._choice.add_second_faults(trial, attempt.operations, attempt.hits[0].at)
+                for_episode = self._operations.without_start(attempt.operations, self._kinds[trial.step].operations)
+                self._choice.add_second_faults(trial, for_episode, attempt.hits[0].at)
             result = "not reached" if ended.missed else "as usual"
             number = len(self._tried) + len(self._untried)
             total = number + len(self._choice)
