@@ -51,7 +51,7 @@ def test_a_finding_ends_the_faults_and_its_fix_is_checked_warm(tmp_path):
     assert "healed" in (runs / "battery.log").read_text()
     record = campaign.read(runs)
     assert [(outcome.case, outcome.classes) for outcome in record.wrong] == [("sweep", ["lost"])]
-    assert record.runs == 1
+    assert len(list(runs.glob("shop-*/results.json"))) == 1
     assert not (runs / "latest" / "control").exists()
     events = [json.loads(line) for line in (runs / "latest" / "history.jsonl").read_text().splitlines()]
     assert sum(event["event"] == "fault-begins" for event in events) == 1

@@ -1,16 +1,13 @@
-"""The sweep on a real cluster: what it finds, what it passes, and how a battery goes on from it."""
+"""The sweep on a real cluster: what it finds, and what it passes."""
 
 import json
-import re
 import sys
 from pathlib import Path
 
 import pytest
 
-from onceproof.harness.model.scenarios import scenario
-from onceproof.harness.record import campaign, long_history
+from onceproof.harness.record import long_history
 from onceproof.harness.record.events import SweepEnded, TrialEnded
-from tests.chaos.test_init import onceproof
 
 pytestmark = pytest.mark.chaos
 
@@ -107,18 +104,3 @@ def test_a_trial_lasts_as_long_as_the_back_off_of_its_program(chaos, tmp_path):
 @pytest.mark.long
 def test_a_trial_whose_operation_never_comes_proves_nothing(chaos, tmp_path):
     assert chaos.run(described(tmp_path, "right", trial="2: kill before UPDATE lines")).verdict == "unknown"
-
-
-@pytest.mark.long
-def test_after_a_fix_only_the_failed_trial_is_repeated(chaos_clusters, tmp_path):
-    chaos_clusters.close()  # the commands start a cluster of their own
-    described(tmp_path, "announce-if-new")
-    failed = onceproof(tmp_path, "battery", "app.toml", "--quick")
-    assert failed.returncode == 1, failed.stdout + failed.stderr
-    command = campaign.read(tmp_path / "runs" / "battery").outcomes["sweep"].command
-    [fault] = scenario.load(Path(re.search(r"onceproof run (\S+)", command)[1])).faults
-    assert fault.trial == "2: kill before Produce to announced"
-
-    described(tmp_path, "right")
-    passed = onceproof(tmp_path, "battery", "app.toml", "--last-failed")
-    assert passed.stdout.splitlines()[-1].startswith("PASSED: nothing was found; 1 of 1 trial tried, 1 plan passed")

@@ -67,6 +67,7 @@ def test_a_sample_that_was_not_recorded_is_of_no_kind():
         pytest.param({"id": "ann"}, {"id": "bob"}, id="renamed"),
         pytest.param({"note": "<b>"}, {"note": "two words"}, id="no word"),
         pytest.param({"type": "Order"}, {"type": "Order"}, id="common to both"),
+        pytest.param({"items": ["tea", "cups"]}, {"items": ["sugar"]}, id="in an array"),
         pytest.param({"password": "hush"}, {"type": "Paid"}, id="in a field of its own"),
     ],
 )

@@ -76,12 +76,12 @@ def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
 
 
 def _words(renaming: Renaming, step: int) -> dict[str, str]:
+    """A field that comes several times is in an array, and tells nothing about the whole."""
     sample = renaming.steps[step]
-    return {
-        path: value
-        for path, value in list_fields(sample.record)
-        if isinstance(value, str) and _is_word(value) and (sample.source, path) not in renaming.fields
-    }
+    fields = list(list_fields(sample.record))
+    times = Counter(path for path, _ in fields)
+    single = ((path, value) for path, value in fields if times[path] == 1 and isinstance(value, str))
+    return {path: value for path, value in single if _is_word(value) and (sample.source, path) not in renaming.fields}
 
 
 def _is_word(text: str) -> bool:

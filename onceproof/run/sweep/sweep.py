@@ -190,10 +190,9 @@ class Sweep:
             if attempt.hits and is_whole and not ended.differs:
                 for_episode = self._operations.without_start(attempt.operations, self._kinds[trial.step].operations)
                 self._choice.add_second_faults(trial, for_episode, attempt.hits[0].at)
-            result = "not reached" if ended.missed else "as usual"
             number = len(self._tried) + len(self._untried)
             total = number + len(self._choice)
-            self._say(f"trial {number} of {total}, {trial.name}: {'it differs' if ended.differs else result}")
+            self._say(f"trial {number} of {total}, {trial.name}: {_in_words(ended)}")
             if ended.differs and self._lasts(trial, ended):
                 return "an earlier trial has damaged its episode"
         return ""
@@ -259,8 +258,9 @@ class Sweep:
         self._say(f"it has {words.example(sure[0])}")
         if not (self._episodes.promises.independent or all(difference.is_repeat for difference in sure)):
             self._say(f"repeating that trial {repeats} times, beside episodes without a fault")
-            for _ in range(repeats):
-                self._attempt(trial)
+            for number in range(1, repeats + 1):
+                _, repeat = self._attempt(trial)
+                self._say(f"repeat {number} of {repeats}: {_in_words(repeat)}")
             self._send_calm(calm_needed, at_least=2 * self._episodes.partitions)
         self._episodes.last_wait.rest(stops_early=True, reads_outputs=self._episodes.promises.may_compensate)
         self._tools.bench.conclude()
@@ -305,6 +305,12 @@ class Sweep:
         self._say(
             f"the sweep has tried {len(self._tried)} of {counted(len(self._tried) + len(self._untried), 'trial')}"
         )
+
+
+def _in_words(ended: TrialEnded) -> str:
+    if ended.differs:
+        return "it differs"
+    return "not reached" if ended.missed else "as usual"
 
 
 def _is_sure(difference: _AnyDifference) -> bool:

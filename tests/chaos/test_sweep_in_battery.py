@@ -1,0 +1,45 @@
+"""How a battery goes on from its sweep: after a fix, and when it is resumed."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record import campaign, long_history
+from onceproof.harness.record.events import SweepEnded
+from tests.chaos.test_init import kept_cluster, onceproof  # noqa: F401
+from tests.chaos.test_sweep import described
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+
+
+def test_after_a_fix_only_the_failed_trial_is_repeated(tmp_path):
+    described(tmp_path, "announce-if-new")
+    failed = onceproof(tmp_path, "battery", "app.toml", "--quick")
+    assert failed.returncode == 1, failed.stdout + failed.stderr
+    command = campaign.read(tmp_path / "runs" / "battery").outcomes["sweep"].command
+    [fault] = scenario.load(Path(re.search(r"onceproof run (\S+)", command)[1])).faults
+    assert fault.trial == "2: kill before Produce to announced"
+
+    described(tmp_path, "right")
+    passed = onceproof(tmp_path, "battery", "app.toml", "--last-failed")
+    assert passed.stdout.splitlines()[-1].startswith("PASSED: nothing was found; 1 of 1 trial tried, 1 plan passed")
+
+
+def test_a_resumed_battery_tries_what_its_sweep_had_no_time_for(tmp_path):
+    described(tmp_path, "right")
+    assert onceproof(tmp_path, "battery", "app.toml", "--only=sweep").returncode == 0
+    runs = tmp_path / "runs" / "battery"
+    record = json.loads((runs / campaign.FILE).read_text())
+    coverage = record["coverage"]
+    every = coverage["tried"]
+    left = every[-2:]
+    coverage |= {"tried": every[:-2], "untried": dict.fromkeys(left, "no time"), "left_for_time": left}
+    (runs / campaign.FILE).write_text(json.dumps(record))
+
+    resumed = onceproof(tmp_path, "battery", "app.toml", "--only=sweep", "--resume")
+    assert f"{len(every)} of {len(every)} trials tried" in resumed.stdout.splitlines()[-1], resumed.stderr
+    [ended] = long_history.read(runs / "latest" / "history.jsonl").of(SweepEnded)
+    assert ended.tried == left
