@@ -205,7 +205,21 @@ def test_postgresql_refuses_as_in_a_shutdown(start, label, autocommit):
             assert orders_after_a_retry(other) == [(17,)]
 
 
-@_REFUSED_STATEMENTS
+def test_mysql_fails_a_statement_and_leaves_its_transaction_open(start):
+    server = start("mariadb")
+    with mysql.connector.connect(host="127.0.0.1", port=server.port, user="root", ssl_disabled=True) as connection:
+        cursor = connection.cursor()
+        for statement in ("CREATE DATABASE shop", "USE shop", "CREATE TABLE orders (id int PRIMARY KEY)"):
+            cursor.execute(statement)
+        cursor.execute("INSERT INTO orders VALUES (16)")
+        server.refuse("INSERT INTO orders")
+        with pytest.raises(mysql.connector.DatabaseError) as error:
+            insert_order(connection)
+        assert error.value.errno == errorcode.ER_LOCK_WAIT_TIMEOUT
+        assert orders_after_a_retry(connection) == [(16,), (17,)]
+
+
+@pytest.mark.parametrize(("label", "autocommit"), [("INSERT INTO orders", True), ("COMMIT of orders", False)])
 def test_mysql_refuses_as_in_a_shutdown(start, label, autocommit):
     server = start("mariadb")
     login = {"host": "127.0.0.1", "port": server.port, "user": "root", "ssl_disabled": True}
