@@ -68,7 +68,7 @@ class SweepEnded(FaultEvent):
     """The sweep has `tried` these trials. `untried` has the reason for each other one; some were `left_for_time`.
 
     `limits` says in sentences which operations it could not tell apart. `swept` has the server of each output at whose
-    writes all trials were tried.
+    writes all trials were tried. If it `has_stopped_instances` so that one remains, its run was not without faults.
     """
 
     kind: ClassVar = "sweep-ended"
@@ -77,3 +77,4 @@ class SweepEnded(FaultEvent):
     left_for_time: list[str] = Field(default_factory=list)
     limits: list[str]
     swept: dict[str, str]
+    has_stopped_instances: bool = False

@@ -51,6 +51,11 @@ class Crew:
         what = "one instance to get all partitions"
         until_none(what, remaining, deadline_s=deadline_s, every_s=_EVERY_S, abort=self._check)
 
+    @property
+    def has_stopped_spares(self) -> bool:
+        """Whether `stop_spares` has had any to stop."""
+        return bool(self._spare)
+
     def start_spares(self) -> None:
         """Start them again, without waiting for them."""
         for worker in self._spare:

@@ -74,7 +74,9 @@ class Sweep:
                     tools.bench.await_commits()
                     tools.bench.push_through()
             except DiffersWithoutFault:
-                why_ended = "an episode has differed without a fault"
+                is_after_stop = tools.crew.has_stopped_spares and not (self._tried or self._untried)
+                when = "after the further instances were stopped" if is_after_stop else "without a fault"
+                why_ended = f"an episode has differed {when}"
             except WorkloadError:
                 why_ended = "the program has failed"
             except DeadlineError as error:
@@ -116,6 +118,9 @@ class Sweep:
         bench = self._tools.bench
         if self._tools.commit_interval_s > _COMMIT_S_MAX:
             return f"the program commits only every {self._tools.commit_interval_s:.0f} s"
+        bench.conclude()
+        if bench.outcome.differences:
+            raise DiffersWithoutFault
         self._tools.crew.stop_spares(self._tools.patience_s)
         self._record()
         renaming = self._episodes.renaming
@@ -300,6 +305,7 @@ class Sweep:
             left_for_time=self._left_for_time,
             limits=limits,
             swept=reach.swept_outputs(scenario, self._recorded, kinds, self._untried) if is_whole else {},
+            has_stopped_instances=self._tools.crew.has_stopped_spares,
         )
         self._context.note(ended)
         self._say(

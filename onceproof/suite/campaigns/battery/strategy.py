@@ -331,7 +331,7 @@ class BatteryStrategy:
         return self._worded(outcome)
 
     def _learn_from_sweep(self, outcome: Outcome, finished: FinishedRun) -> Outcome:
-        """A run that has not come to its first trial was one without faults."""
+        """A run that has not come to its first trial was one without faults, unless it has stopped an instance."""
         record = self.journal.record
         events = finished.run.history.events()
         record.coverage = sweeping.coverage_of(outcome.case, events, record.coverage)
@@ -349,7 +349,8 @@ class BatteryStrategy:
         return outcome
 
     def _without_trials(self, outcome: Outcome, ended: SweepEnded | None) -> Outcome:
-        if outcome.is_wrong and self.journal.is_open(NO_FAULTS):
+        is_undisturbed = not (ended and ended.has_stopped_instances)
+        if outcome.is_wrong and is_undisturbed and self.journal.is_open(NO_FAULTS):
             command = self._campaign.runner.repeat_command(*self._jobs[NO_FAULTS])
             return outcome.model_copy(update={"case": NO_FAULTS, "command": command})
         if outcome.is_wrong:
