@@ -28,6 +28,7 @@ from onceproof.harness.context.fault import (
     Undo,
 )
 from onceproof.harness.model.plans import trials
+from onceproof.harness.model.stores.databases import POSTGRESQL
 
 _QUICK_BUDGET_S = 300
 
@@ -85,7 +86,7 @@ class Sweep:
             1,
             {"at_s": 0},
             suits=bool(scenario.app and pipeline.expectation.episodes),
-            skipped="a connector's position in a database shows no end of a sample" * pipeline.takes_only_sql,
+            skipped=_obstacle(scenario, pipeline),
             alone=True,
             quick={"budget_s": _QUICK_BUDGET_S},
             waits_s=100,
@@ -100,6 +101,17 @@ class Sweep:
         """Let the run try the trials, since only it can send episodes."""
         spec = fault.spec
         context.sweeper.sweep(fault, budget_s=spec.budget_s, only=spec.trial, rest=spec.rest)
+
+
+def _obstacle(scenario: Scenario, pipeline: Pipeline) -> str:
+    """Return why the description allows no trial; empty if it may."""
+    if pipeline.takes_only_sql:
+        return "a connector's position in a database shows no end of a sample"
+    writes_to_kafka = pipeline.topics or pipeline.claim.commits_offsets or pipeline.claim.acknowledges
+    has_servers = scenario.dependencies or scenario.http_outputs or scenario.workload.database == POSTGRESQL
+    if writes_to_kafka or has_servers or (scenario.app and scenario.app.compose):
+        return ""
+    return "it writes to no topic, database server or API and commits no offsets, so a trial has no request to aim at"
 
 
 FAULT = Sweep()

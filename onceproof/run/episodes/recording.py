@@ -59,10 +59,13 @@ class Recording:
         self._has_effects = has_effects
         self._settle_s = settle_s
 
-    def record(self, owes_commit: Callable[[], bool], budget_s: float, *, finishes: bool = False) -> SampleOperations:
+    def record(
+        self, owes_commit: Callable[[], bool], budget_s: float, *, finishes: bool = False, only: int | None = None
+    ) -> SampleOperations:
         """Return the operations. Raises WorkloadError and DeadlineError.
 
         No step is recorded after `budget_s`. If it `finishes` the episode, the others are then sent together.
+        If `only` one step is wanted, the earlier ones are sent together too, and have no operations in the result.
         If the program still `owes_commit` after a step, its commits may fall into any step, and are left out.
         """
         self._take_new()
@@ -71,10 +74,17 @@ class Recording:
         of_our_reads = self._during(partial(self._rig.settle, 0, at_most_s=0))
         send = self._rig.begin(self._renaming, [self._copy])
         deadline = time.monotonic() + budget_s
-        of_steps = []
+        of_steps: list[Sequence[Recorded]] = []
         commits_late = False
+        if only:
+            send({self._copy.episode: only})
+            self._await_effects(only)
+            commits_late = owes_commit()
+            self._take_new()
+            of_steps = [()] * only
         why_partial = ""
-        for sent, step in enumerate(self._renaming.steps, 1):
+        wanted = self._renaming.steps if only is None else self._renaming.steps[only : only + 1]
+        for sent, step in enumerate(wanted, len(of_steps) + 1):
             recorded = _without(idle, self._during(partial(send, {self._copy.episode: sent})))
             reply = self._rig.last_reply
             if step.call is None or not step.call.only_reads:
@@ -90,6 +100,7 @@ class Recording:
         if finishes and len(of_steps) < len(self._renaming.steps):
             send({})
             self._await_effects(len(self._renaming.steps))
+            commits_late |= owes_commit()
         if commits_late:
             of_steps = list(map(_without_commits, of_steps))
             idle = _without_commits(idle)

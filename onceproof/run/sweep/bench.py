@@ -60,6 +60,7 @@ class Bench:
         self._always_lags = episodes.stays_behind
         self._numbers = count(episodes.first_episode)
         self._errors: dict[Total, Decimal] = {}
+        self._has_rested = False
         self.standard: Standard = episodes.effects.standard
         self.rig = episodes.own_rig()
         self.outcome = Outcome(damages=(), shared=(), allowed={})
@@ -118,6 +119,7 @@ class Bench:
             return "" if has_effects or (is_at_rest and not may_back_off) else "the episode lacks its effects"
 
         self._until("the effects of a single episode", remaining)
+        self._has_rested = not has_effects
         return has_effects
 
     def await_commits(self) -> None:
@@ -172,16 +174,17 @@ class Bench:
     def conclude(self) -> list[str]:
         """Compare all episodes, none of which is under way. Return the outputs whose totals have gone wrong by them.
 
-        A total that is late gets the quiet time.
+        A total that is late gets the quiet time, unless the last wait has already seen the program rest for so long.
         """
         began = time.monotonic()
+        patience_s = 0 if self._has_rested else self._episodes.quiet_s
         errors: dict[Total, Decimal] = {}
 
         def remaining() -> str:
             nonlocal errors
             self.outcome = self._episodes.effects.outcome(self._look())
             errors = {total.total: total.actual - total.expected for total in self.outcome.shared}
-            is_late = errors != self._errors and time.monotonic() - began < self._episodes.quiet_s
+            is_late = errors != self._errors and time.monotonic() - began < patience_s
             return "a total differs" if is_late else ""
 
         self._until("the totals", remaining)

@@ -57,6 +57,12 @@ def kinds_of(
     ]
 
 
+def single_kind(renaming: Renaming, of_steps: Sequence[Sequence[Recorded]], step: int) -> SampleKind:
+    """Return the kind of a sample that is not known to be like any other."""
+    call = renaming.steps[step].call
+    return SampleKind(step=step, name=call.name if call else f"sample {step + 1}", operations=of_steps[step])
+
+
 def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
     """Return the route of a request, or the word of this kind in a field in which all samples have one.
 

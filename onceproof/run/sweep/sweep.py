@@ -28,7 +28,7 @@ from onceproof.run.sweep.attempt import BATCH_EPISODES, Attempt, DiffersWithoutF
 from onceproof.run.sweep.bench import Bench
 from onceproof.run.sweep.choice import Choice
 from onceproof.run.sweep.crew import Crew
-from onceproof.run.sweep.kinds import SampleKind, kinds_of
+from onceproof.run.sweep.kinds import SampleKind, kinds_of, single_kind
 from onceproof.run.sweep.operations import Operations, target_of
 
 _MARGIN_S = 30.0
@@ -54,6 +54,7 @@ class Sweep:
         self._say = say
         self._choice = Choice()
         self._recorded = NONE_RECORDED
+        self._only_step: int | None = None  # if no other is recorded
         self._kinds: dict[int, SampleKind] = {}
         self._tried: list[str] = []
         self._untried: dict[str, str] = {}
@@ -85,7 +86,7 @@ class Sweep:
                 hung = f"{self._context.standstill(error)}: {error}; {self._context.workers.whereabouts()}"
                 self._context.note(Stalled.of(error, hung))
         tools.bench.rig.write_ledger()
-        self._end(fault.id, why_ended, is_whole=not only)
+        self._end(fault.id, why_ended, is_whole=not only and self._only_step is None)
         missing = f"its trial was not tried: {self._untried.get(only, why_ended)}" if only and not self._tried else None
         watch.fired()
         watch.record("the faults of the sweep", missing=missing, hung=hung, recovered=False)
@@ -122,12 +123,14 @@ class Sweep:
         if bench.outcome.differences:
             raise DiffersWithoutFault
         self._tools.crew.stop_spares(self._tools.patience_s)
-        self._record()
-        renaming = self._episodes.renaming
-        for kind in kinds_of(renaming, self._recorded.of_steps, bench.standard, self._episodes.promises):
-            self._kinds[kind.step] = kind
-        if only or rest:
-            return self._choose(list(map(trials.parse, [only] if only else rest)), may_replace=not only)
+        named = list(map(trials.parse, [only] if only else rest))
+        self._record(named)
+        if self._only_step is None:
+            renaming = self._episodes.renaming
+            for kind in kinds_of(renaming, self._recorded.of_steps, bench.standard, self._episodes.promises):
+                self._kinds[kind.step] = kind
+        if named:
+            return self._choose(named, may_replace=not only)
         for kind in sorted(self._kinds.values(), key=lambda kind: -len(kind.writes)):
             self._add_single_faults(kind)
         if busiest := max(self._batched_kinds(), key=lambda kind: len(kind.writes), default=None):
@@ -137,8 +140,11 @@ class Sweep:
             self._choice.add_batch(busiest, calm.operations, BATCH_EPISODES)
         return ""
 
-    def _record(self) -> None:
+    def _record(self, named: Sequence[Trial]) -> None:
+        """A single trial needs only the operations of its own sample, if the earlier ones may come in a burst."""
         bench = self._tools.bench
+        if len(named) == 1 and named[0].step < bench.standard.steps and not self._episodes.effects.bursts_differ:
+            self._only_step = named[0].step
         copy = bench.new_copy(bench.standard.steps)
         self._say("sending one more copy of the samples, to record its operations")
         recording = Recording(
@@ -149,7 +155,7 @@ class Sweep:
             has_effects=lambda steps, look: bench.has_effects([copy], steps, look),
             settle_s=self._episodes.quiet_s,
         )
-        self._recorded = recording.record(self._episodes.is_behind, _RECORDING_S, finishes=True)
+        self._recorded = recording.record(self._episodes.is_behind, _RECORDING_S, finishes=True, only=self._only_step)
         self._operations.ignore(self._recorded.idle, commits=self._recorded.lacks_commits)
         self._conclude_calm([copy.episode])
         if bench.outcome.differences:
@@ -161,8 +167,7 @@ class Sweep:
         for trial in named:
             if trial.step >= len(of_steps):
                 return f"there is no sample {trial.step + 1} with recorded operations"
-            unnamed = SampleKind(step=trial.step, name=f"sample {trial.step + 1}", operations=of_steps[trial.step])
-            kind = self._kinds.setdefault(trial.step, unnamed)
+            kind = self._kinds.setdefault(trial.step, single_kind(self._episodes.renaming, of_steps, trial.step))
             self._choice.know(kind)
             if may_replace and trial.strikes[0].target not in map(target_of, kind.operations):
                 self._add_single_faults(kind)
