@@ -144,12 +144,11 @@ def lose_each_write(
     taken: list[Operation] = []
 
     def lose_one(wanted: Callable[[Operation], bool], within_s: float) -> bool:
-        def aims_at(operation: Operation) -> bool:
-            if is_wanted := wanted(operation):
-                taken.append(operation)
-            return is_wanted
-
-        return lose(Trap(action="drop-response", aims_at=aims_at), within_s)
+        trap = Trap(action="drop-response", aims_at=wanted)
+        has_hit = lose(trap, within_s)
+        if trap.caught is not None:
+            taken.append(trap.caught)
+        return has_hit
 
     def is_new_write(operation: Operation) -> bool:
         return operation.is_write and operation not in taken

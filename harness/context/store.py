@@ -19,6 +19,7 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable, UnreadableStore, WorkloadError
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context.dependencies.running import Dependencies
+from onceproof.harness.context.operations.trap import Trap
 from onceproof.harness.context.store_proxy import Commits
 from onceproof.harness.context.store_servers import StoreServers
 from onceproof.harness.context.table_scan import TableScan
@@ -223,6 +224,11 @@ class Disturbance:
     end: Callable[[], object]
     reached: Callable[[], bool] = lambda: True
     widen: Callable[[], object] = lambda: None
+
+
+def disturbance_by(trap: Trap[Any]) -> Disturbance:
+    """Return the disturbance of a trap that is set."""
+    return Disturbance(end=trap.end, reached=lambda: bool(trap.hits), widen=trap.widen)
 
 
 def held_in_steps(hold: Callable[[bool], Disturbance]) -> Disturbance:

@@ -57,6 +57,7 @@ def test_an_action_that_is_done_at_once(server, action, response, delivered):
         ("hold", [], b"COMMIT", [b"COMMIT"]),
         ("withhold", [], CLOSED, []),
         ("keep-response", [b"COMMIT"], CLOSED, [b"COMMIT"]),
+        ("hold-response", [b"COMMIT"], b"COMMIT", [b"COMMIT"]),
     ],
 )
 def test_an_action_that_lasts_until_the_trap_ends(server, action, delivered_meanwhile, response, delivered):
@@ -108,6 +109,7 @@ def test_a_refused_request_only_loses_its_connection_if_no_error_of_its_server_i
     [
         ({}, [False, True, True, True]),
         ({"skip": 2}, [True, True, False, True]),
+        ({"skip": 1, "times": 2}, [True, False, False, True]),
         ({"skip": 1, "lasts": True}, [True, False, False, False]),
     ],
 )
@@ -141,6 +143,15 @@ def test_a_trap_that_has_ended_takes_nothing(server):
     trap.end()
     assert response_to(server.connect(), b"COMMIT") == b"COMMIT"
     assert trap.hits == []
+
+
+def test_a_widened_trap_takes_all_further_operations_and_remembers_the_first(server):
+    trap = server.set(Trap(action="close", skip=1))
+    responses = [response_to(server.connect(), request) for request in (b"select", b"update", b"select")]
+    trap.widen()
+    responses += [response_to(server.connect(), request) for request in (b"insert", b"delete")]
+    assert responses == [b"select", CLOSED, b"select", CLOSED, CLOSED]
+    assert trap.caught.label == "update"
 
 
 def test_the_oldest_of_two_traps_acts_first(server):

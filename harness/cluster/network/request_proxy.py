@@ -23,19 +23,8 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.record.apis import ALL_KEYS, AnyApi
 
-Action = Literal[
-    "hold",
-    "withhold",
-    "delay",
-    "drop-response",
-    "keep-response",
-    "hold-response",
-    "close",
-    "late",
-    "answer",
-    "watch",
-    "hold-watch",
-]
+TrapAction = Literal["watch", "hold", "withhold", "close", "answer", "drop-response", "keep-response", "hold-response"]
+Action = Literal[TrapAction, "delay", "late", "hold-watch"]
 _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0
 _ANSWER_DEADLINE_S = 15.0

@@ -126,6 +126,7 @@ class _Connection:
         time.sleep(_IN_FLIGHT_S)  # for the server to carry out all that was sent together
         if not trap.hit(self._worker):
             return
-        if trap.action == "keep-response":
+        if trap.action != "drop-response":
             trap.ended.wait()
-        raise ConnectionAbortedError
+        if trap.action != "hold-response":
+            raise ConnectionAbortedError

@@ -1,24 +1,36 @@
-"""A trap holds, drops or refuses the operations at which it is aimed. Its actions are those of the request proxy.
+"""A trap decides which requests a fault takes, how many, and until when they are held. It also records its hits.
+
+A tap, an HTTP endpoint and a store proxy only carry out its action. Those are the actions of the request proxy, whose
+rules are the traps for Kafka.
 
 watch           deliver the request
 hold            deliver it when the trap ends
-withhold        never deliver it; close its connection when the trap ends
+withhold        the same, but only if its client is known to be connected then; a tap never knows that, and closes
 close           never deliver it; close its connection
 answer          never deliver it; respond with an error that a client may retry
 drop-response   deliver it; close its connection in place of the response
 keep-response   the same, but only when the trap ends
+hold-response   deliver it; pass its response on when the trap ends
 """
 
 import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, TypeVar
 
+from onceproof.harness.cluster.network.request_proxy import TrapAction
 from onceproof.harness.context.operations.operation import Operation
 
-Action = Literal["watch", "hold", "withhold", "close", "answer", "drop-response", "keep-response"]
-AT_RESPONSE: tuple[Action, ...] = ("drop-response", "keep-response")
+if TYPE_CHECKING:  # `typing` has defaults only since Python 3.13
+    import typing_extensions
+
+    Request = typing_extensions.TypeVar("Request", default=Operation)
+else:
+    Request = TypeVar("Request")
+
+Action: TypeAlias = TrapAction
+AT_RESPONSE: tuple[Action, ...] = ("drop-response", "keep-response", "hold-response")
 
 
 class Hit(NamedTuple):
@@ -29,33 +41,38 @@ class Hit(NamedTuple):
 
 
 @dataclass(kw_only=True, eq=False)
-class Trap:
-    """It lets `skip` operations that it `aims_at` pass, and takes the next one, or all further ones if it `lasts`.
+class Trap(Generic[Request]):
+    """It lets `skip` requests that it `aims_at` pass, and takes the next `times`, or all further ones if it `lasts`.
 
-    `on_hit` is called before the first action, which the program has not seen yet.
+    `caught` is the first one that it has taken. `on_hit` is called before the first action, which the program has not
+    seen yet.
     """
 
     action: Action
-    aims_at: Callable[[Operation], bool] = lambda _: True
+    aims_at: Callable[[Request], bool] = lambda _: True
     skip: int = 0
+    times: int = 1
     lasts: bool = False
     on_hit: Callable[[], object] = lambda: None
+    caught: Request | None = None
     hits: list[Hit] = field(default_factory=list)
     ended: threading.Event = field(default_factory=threading.Event)
     _aimed: int = 0
     _hitting: threading.Lock = field(default_factory=threading.Lock)
 
-    @property
-    def is_spent(self) -> bool:
-        """Whether it has taken the one operation that it may take."""
-        return self._aimed > self.skip and not self.lasts
-
-    def takes(self, operation: Operation) -> bool:
-        """Count an operation, and return whether it acts on it. Only one thread may call this at a time."""
-        if self.ended.is_set() or self.is_spent or not self.aims_at(operation):
+    def takes(self, request: Request) -> bool:
+        """Count a request, and return whether it acts on it. Only one thread may call this at a time."""
+        is_spent = self._aimed >= self.skip + self.times and not self.lasts
+        if self.ended.is_set() or is_spent or not self.aims_at(request):
             return False
+        if self._aimed == self.skip:
+            self.caught = request
         self._aimed += 1
         return self._aimed > self.skip
+
+    def widen(self) -> None:
+        """Take all further requests that it aims at."""
+        self.lasts = True
 
     def hit(self, worker: int | None) -> bool:
         """Note that it acts now, unless it has ended meanwhile. Return whether it does."""

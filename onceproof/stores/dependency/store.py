@@ -13,11 +13,12 @@ import json
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from onceproof.harness.context.operations.operation import Operation
 from onceproof.harness.context.operations.trap import Trap
-from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, Row, StoreTraits
+from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, Row, StoreTraits, disturbance_by
 from onceproof.harness.model.stores.store import DependencyTableSpec
 
 if TYPE_CHECKING:
@@ -47,17 +48,13 @@ class _Table:
 
     def disturb(self, _mode: Mode, _fault: str) -> Disturbance:
         tap = self._dependencies.links.taps[self._params.dependency]
-        traps = [tap.set(Trap(action="hold", aims_at=_is_write))]
+        trap = tap.set(Trap(action="hold", aims_at=_is_write))
 
         def widen() -> None:
-            traps[0].action = "withhold"
-            traps.append(tap.set(Trap(action="withhold", aims_at=_is_write, lasts=True)))
+            trap.action = "withhold"
+            trap.widen()
 
-        def end() -> None:
-            for trap in traps:
-                trap.end()
-
-        return Disturbance(end=end, reached=lambda: bool(traps[0].hits), widen=widen)
+        return replace(disturbance_by(trap), widen=widen)
 
     def locks(self) -> bool:
         return True
