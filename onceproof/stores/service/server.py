@@ -1,16 +1,16 @@
 """An HTTP service that a run provides as an output of its application, and the ways in which a fault disturbs it.
 
-    disturbance = service.disturb("answer-lost", worker=0, calls=1)
-    until("a call", lambda: disturbance.taken, deadline_s=30)
-    disturbance.end()
+    trap = service.disturb("answer-lost", worker=0, calls=1)
+    until("a call", lambda: trap.hits, deadline_s=30)
+    trap.end()
 
     429           the call is refused, with Retry-After: 1
     500           the call is refused
     unreachable   the connection is reset, and the call takes no effect
-    slow          the call takes effect at once; its answer comes after `delay_s`, or when the disturbance ends
+    slow          the call takes effect at once; its answer comes after `delay_s`, or when the trap ends
     answer-lost   the call takes effect, and the connection is closed without an answer
     reject-items  every second document of the call fails with 429, inside an answer 200 of the bulk API
-    hold          the call waits until the disturbance ends, and takes effect only if its client is still connected
+    hold          the call waits until the trap ends, and takes effect only if its client is still connected
 
 Only calls that would take effect are disturbed: no look-up, and no repeat of an idempotency key that has taken effect.
 
@@ -23,15 +23,16 @@ import hmac
 import json
 import threading
 import time
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
-from typing import Literal, get_args
 
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.http_server import Answer, Client, HttpServer, Request, Unreadable
+from onceproof.harness.context.operations.http_trap import HttpTrap, HttpTraps, respond
+from onceproof.harness.context.operations.trap import Action
 from onceproof.harness.model.applications import services
 from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.model.stores.databases import address
@@ -39,33 +40,21 @@ from onceproof.harness.record.calls import Call
 from onceproof.stores.service import call_contents, elasticsearch, upstream
 from onceproof.stores.service.effects import Effects, Write
 
-Mode = Literal["429", "500", "unreachable", "slow", "answer-lost", "reject-items", "hold"]
+_ACTIONS: Mapping[str, Action] = {
+    "429": "answer",
+    "500": "answer",
+    "unreachable": "close",
+    "slow": "hold-response",
+    "answer-lost": "drop-response",
+    "reject-items": "answer",
+    "hold": "withhold",
+}
 _JSON = (b"Content-Type", b"application/json")
 _REFUSALS = {
     "429": Answer(status=429, headers=[_JSON, (b"Retry-After", b"1")], body=b'{"error":"too many requests"}'),
     "500": Answer(status=500, headers=[_JSON], body=b'{"error":"internal server error"}'),
 }
 _FORBIDDEN = Answer(status=403, headers=[_JSON], body=b'{"error":"the URL lacks the secret of the run"}')
-
-
-@dataclass(kw_only=True, eq=False)
-class Disturbance:
-    """What `Service.disturb` has begun. `taken` is the number of calls that it has taken so far."""
-
-    mode: str
-    worker: int | None
-    calls: int
-    delay_s: float
-    taken: int = 0
-    ended: threading.Event = field(default_factory=threading.Event)
-
-    def end(self) -> None:
-        """Take no more calls, and release those that wait. Ending twice is harmless."""
-        self.ended.set()
-
-    def takes(self, worker: int) -> bool:
-        """Return whether it takes the next call of a worker."""
-        return not self.ended.is_set() and self.worker in (None, worker) and not 0 < self.calls <= self.taken
 
 
 class Service:
@@ -99,7 +88,7 @@ class Service:
         self._servers: dict[int, HttpServer] = {}
         self._calls: list[Call] = []
         self._open = 0  # calls that are not over
-        self._disturbances: list[Disturbance] = []
+        self._traps = HttpTraps[Call]()
         self._failure: HarnessError | None = None
 
     @property
@@ -122,17 +111,23 @@ class Service:
                 self._servers[worker] = HttpServer(partial(self._admit, worker), self._on_error)
             return self._servers[worker].url + self._prefix
 
-    def disturb(self, mode: str, *, worker: int | None = None, calls: int = 0, delay_s: float = 0.0) -> Disturbance:
-        """Disturb so many calls of one worker or of all; with 0, every call until the disturbance is ended.
+    def disturb(self, mode: str, *, worker: int | None = None, calls: int = 0, delay_s: float = 0.0) -> HttpTrap[Call]:
+        """Disturb so many calls of one worker or of all; with 0, every call until the trap is ended.
 
-        Of several disturbances, the oldest takes a call. Raises ValueError for an unknown mode.
+        Of several traps, the oldest takes a call. Raises ValueError for an unknown mode.
         """
-        if mode not in get_args(Mode):
-            raise ValueError(f"{mode!r:.40}: allowed: {', '.join(get_args(Mode))}")
-        disturbance = Disturbance(mode=mode, worker=worker, calls=calls, delay_s=delay_s)
-        with self._lock:
-            self._disturbances.append(disturbance)
-        return disturbance
+        if mode not in _ACTIONS:
+            raise ValueError(f"{mode!r:.40}: allowed: {', '.join(_ACTIONS)}")
+        trap = HttpTrap[Call](
+            name=mode,
+            action=_ACTIONS[mode],
+            aims_at=lambda call: worker in (None, call.worker),
+            times=calls,
+            lasts=not calls,
+            response=_REFUSALS.get(mode),
+            delay_s=delay_s,
+        )
+        return self._traps.set(trap)
 
     def calls(self) -> list[Call]:
         """Return the calls so far, in the order of their arrival."""
@@ -141,10 +136,7 @@ class Service:
 
     def heal(self) -> None:
         """End every disturbance."""
-        with self._lock:
-            for each in self._disturbances:
-                each.end()
-            self._disturbances.clear()
+        self._traps.end()
 
     def rest(self) -> None:
         """Heal, and wait until every call is over. Raises HarnessError when one is not, or cannot be judged."""
@@ -233,24 +225,18 @@ class Service:
         write = self._effects.parsed(request, body)
         if not (write.items or write.values):
             return self._look_up(request)
-        disturbance = None if self._effects.is_repeat(write) else self._disturbance_of(calls[0])
-        write, mode = self._with_calls(write, calls), calls[0].disturbed
+        trap = None if self._effects.is_repeat(write) else self._traps.spring(calls[0], calls[0].worker)
+        mode = trap.name if trap else ""
+        calls[0].disturbed = mode
+        write = self._with_calls(write, calls)
         self.header_names.update([name.decode("latin-1").lower() for name, _ in request.headers])
         if query := call_contents.query(request):
             self.queries |= {call.number: query for call in calls}
-        if mode in _REFUSALS:
-            return _REFUSALS[mode]
+        if mode == "reject-items":
+            return self._effects.take(write, reject=True)
         if mode == "unreachable":
             client.reset()
-            return None
-        if disturbance and mode == "hold":
-            disturbance.ended.wait()
-            if not client.connected:
-                return None
-        answer = self._effects.take(write, reject=mode == "reject-items")
-        if disturbance and mode == "slow":
-            disturbance.ended.wait(disturbance.delay_s)
-        return None if mode == "answer-lost" else answer
+        return respond(trap, partial(self._effects.take, write, reject=False), client)
 
     def _with_calls(self, write: Write, calls: list[Call]) -> Write:
         calls[0].item = 0 if self._splits else None
@@ -259,14 +245,6 @@ class Service:
                 calls.append(replace(calls[0], number=len(self._calls), item=at))
                 self._calls.append(calls[-1])
         return replace(write, calls=calls)
-
-    def _disturbance_of(self, call: Call) -> Disturbance | None:
-        with self._lock:
-            found = next((each for each in self._disturbances if each.takes(call.worker)), None)
-            if found is not None:
-                call.disturbed = found.mode
-                found.taken += 1
-            return found
 
 
 def _upstream(name: str, url: str) -> upstream.Upstream:

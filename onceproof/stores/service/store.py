@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
 from urllib.parse import unquote
 
-from onceproof.harness.context.store import Disturbance, Mode, Place, Row, StoreTraits, held_in_steps
+from onceproof.harness.context.store import Disturbance, Mode, Place, Row, StoreTraits, disturbance_by
 from onceproof.harness.model.applications import selector, services
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.applications.selector import Selector
@@ -78,11 +78,8 @@ class ServiceOutput:
         return sorted(self.server.header_names.copy())
 
     def disturb(self, mode: Mode, _fault: str) -> Disturbance:
-        def begin(once: bool) -> Disturbance:
-            calls = self.server.disturb(_OF_SERVER[mode], calls=int(once), delay_s=_SLOW_MAX_S)
-            return Disturbance(reached=lambda: calls.taken > 0, end=calls.end)
-
-        return held_in_steps(begin) if mode == "held" else begin(mode in ("answer-lost", "slow"))
+        takes_one = mode in ("answer-lost", "slow", "held")
+        return disturbance_by(self.server.disturb(_OF_SERVER[mode], calls=int(takes_one), delay_s=_SLOW_MAX_S))
 
     def heal(self) -> None:
         self.server.heal()
