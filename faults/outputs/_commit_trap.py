@@ -1,11 +1,12 @@
-"""How a fault catches a commit in the store proxy, and waits for the commits that follow it."""
+"""How a fault aims its traps at a commit in the store proxy, and waits for the commits that follow it."""
 
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
 
 from onceproof.faults._recovery import Recovery
+from onceproof.harness.base.http_server import Answer
 from onceproof.harness.context.fault import HarnessError, Sink
+from onceproof.harness.context.operations.http_trap import HttpTrap
 from onceproof.harness.context.store import Proxied
 from onceproof.harness.context.store_proxy import PendingCommit
 from onceproof.harness.record.events import StoreCommitDelivered, StoreCommitSent
@@ -13,8 +14,8 @@ from onceproof.harness.record.events import StoreCommitDelivered, StoreCommitSen
 _EVERY_S = 0.01
 
 
-class CommitTrap:
-    """Catches the `first` commit of an output, or else the next that follows one that took effect.
+class AimedCommit:
+    """Withholds the `first` commit of an output, or else the next that follows one that took effect.
 
     Calling it undoes the fault. A commit that is still held then is never delivered.
     """
@@ -27,28 +28,34 @@ class CommitTrap:
                 "name; add the method `commits` to that class"
             )
         self.recovery, self.sink, self._first, self._commits = recovery, sink, first, output.commits()
-        self._caught: PendingCommit | None = None
-        self._successor: StoreCommitSent | None = None
-        self._writing_again_at: float | None = None
-        self._ends = ExitStack()
-        self._ends.callback(self._hang_up)
+        self._holding = HttpTrap(name=recovery.id, action="withhold", aims_at=self._is_wanted)
+        self._at_successor = HttpTrap[PendingCommit](name=recovery.id, action="watch")
+        self._at_next_write = HttpTrap[PendingCommit](name=recovery.id, action="watch")
         if not recovery.left_out:
-            self._take(self._catch)
+            self._commits.set(self._holding)
 
     def __call__(self) -> None:
         """Let commits pass again, and undo the rest."""
-        self._ends.close()
+        self._at_successor.end()
+        self._at_next_write.end()
+        self.answer(None)
         self.recovery()
 
     def await_commit(self) -> PendingCommit | str:
         """Return the commit when it has come, or else why none was caught."""
         began = time.monotonic()
-        self._wait(lambda: self._caught is not None or self._is_too_late())
-        if self._caught is None:
-            self._ends.close()
-        if self._caught is None and self._is_too_late():
+        self._wait(lambda: bool(self._holding.hits) or self._is_too_late())
+        if not self._holding.hits:
+            self.answer(None)
+        if self._holding.hits and self._holding.caught:
+            return self._holding.caught
+        if self._is_too_late():
             return f"the first commit to {self.sink.name} came before the fault"
-        return self._caught or f"no commit to {self.sink.name} came within {time.monotonic() - began:.0f} s"
+        return f"no commit to {self.sink.name} came within {time.monotonic() - began:.0f} s"
+
+    def answer(self, answer: Answer | None) -> None:
+        """Give the instance an answer to its commit; None ends the connection. Only the first call counts."""
+        self._holding.end_with(answer)
 
     def await_takeover(self, worker: int, *, alone_s: float) -> None:
         """Stop a worker until another has its partitions and has committed rows; without one, for `alone_s`."""
@@ -60,49 +67,40 @@ class CommitTrap:
     def watch_for_successor(self, held: PendingCommit, *, deliver_first: bool) -> None:
         """Look for the successor of a commit from now on. With `deliver_first`, it waits until that is delivered."""
 
-        def look(commit: PendingCommit) -> bool:
-            sent, sender = commit.sent, held.sent
-            if self._successor or (self._has_ended(sender) and _same_process(sent, sender)):
-                return False
-            self._writing_again_at = self._writing_again_at or time.monotonic()
-            if self.sink.traits.commits == "conditional" or sent.files == sender.files:
-                if deliver_first:
-                    held.deliver()
-                self._successor = sent
-            return False
+        def is_of_writer(commit: PendingCommit) -> bool:
+            return not (self._has_ended(held.sent) and _same_process(commit.sent, held.sent))
 
-        self._take(look)
+        def is_successor(commit: PendingCommit) -> bool:
+            competes = self.sink.traits.commits == "conditional" or commit.sent.files == held.sent.files
+            return competes and is_of_writer(commit)
+
+        self._at_next_write.aims_at = is_of_writer
+        self._at_successor.aims_at = is_successor
+        if deliver_first:
+            self._at_successor.on_hit = held.deliver
+        self._commits.set(self._at_next_write)
+        self._commits.set(self._at_successor)
 
     def await_successor(self, held: PendingCommit, *, within_s: float) -> str | None:
         """Wait until the server has answered the successor. Return a message if no commit at all has followed.
 
         An object whose name is never used again has none: other writes are then waited for, for `within_s`.
         """
+        writes = self._at_next_write.hits
 
         def has_none() -> bool:
-            return self._writing_again_at is not None and time.monotonic() > self._writing_again_at + within_s
+            return bool(writes) and time.monotonic() > writes[0].at + within_s
 
-        self._wait(lambda: self._successor is not None or has_none())
-        if successor := self._successor:
-            self._await_delivery(lambda each: each.number == successor.number)
-        return None if self._writing_again_at else f"no commit followed commit {held.sent.number}, which was held"
-
-    def _hang_up(self) -> None:
-        if self._caught:
-            self._caught.answer(None)
+        self._wait(lambda: bool(self._at_successor.hits) or has_none())
+        if successor := self._at_successor.caught:
+            self._await_delivery(lambda each: each.number == successor.sent.number)
+        return None if writes or successor else f"no commit followed commit {held.sent.number}, which was held"
 
     def _is_too_late(self) -> bool:
         return self._first and bool(self._commits.applied)
 
-    def _catch(self, commit: PendingCommit) -> bool:
-        wanted = commit.sent.number == 1 if self._first else bool(self._commits.applied)
-        if not wanted or self._caught is not None:
-            return False
-        self._caught = commit
-        return True
-
-    def _take(self, wanted: Callable[[PendingCommit], bool]) -> None:
-        self._ends.callback(self._commits.take(self.recovery.id, wanted))
+    def _is_wanted(self, commit: PendingCommit) -> bool:
+        return commit.sent.number == 1 if self._first else bool(self._commits.applied)
 
     def _has_ended(self, sender: StoreCommitSent) -> bool:
         incarnations = self.recovery.context.workers.incarnations

@@ -33,7 +33,7 @@ from typing import ClassVar, Literal
 
 from onceproof.faults._recovery import Recovery, not_fired
 from onceproof.faults.outputs import _commit_cases
-from onceproof.faults.outputs._commit_trap import CommitTrap
+from onceproof.faults.outputs._commit_trap import AimedCommit
 from onceproof.faults.outputs._outputs import OutputFaultSpec
 from onceproof.harness.base.http_server import Answer
 from onceproof.harness.context.fault import (
@@ -156,50 +156,50 @@ class StoreCommit:
         yield from _commit_cases.plans(scenario, observed)
         yield from _commit_cases.cells(scenario, observed)
 
-    def inject(self, context: FaultContext, fault: PlannedFault[StoreCommitSpec]) -> CommitTrap:
+    def inject(self, context: FaultContext, fault: PlannedFault[StoreCommitSpec]) -> AimedCommit:
         """Let the store proxy keep the commit back when it comes."""
         sink = fault.spec.sink(context.names.pipeline)
-        return CommitTrap(Recovery(context, fault), sink, first=fault.spec.commit == "first")
+        return AimedCommit(Recovery(context, fault), sink, first=fault.spec.commit == "first")
 
-    def hold(self, _context: FaultContext, fault: PlannedFault[StoreCommitSpec], trap: CommitTrap) -> None:
+    def hold(self, _context: FaultContext, fault: PlannedFault[StoreCommitSpec], aimed: AimedCommit) -> None:
         """Act on the commit, and wait for the recovery."""
-        recovery = trap.recovery
+        recovery = aimed.recovery
         if recovery.left_out:
             return
-        commit = trap.await_commit()
+        commit = aimed.await_commit()
         if isinstance(commit, str):
             recovery.finish(commit)
             return
         recovery.fired()
-        recovery.finish(_strike(trap, commit, fault.spec))
+        recovery.finish(_strike(aimed, commit, fault.spec))
 
     def traits(self, spec: StoreCommitSpec) -> FaultTraits:
         """The first commit is awaited from before the load."""
         return FaultTraits(before_load=spec.commit == "first", backlog=spec.commit == "first")
 
 
-def _strike(trap: CommitTrap, commit: PendingCommit, spec: StoreCommitSpec) -> str | None:
+def _strike(aimed: AimedCommit, commit: PendingCommit, spec: StoreCommitSpec) -> str | None:
     """Return what did not come about; None if all did."""
-    recovery, worker, missing = trap.recovery, commit.sent.worker, None
+    recovery, worker, missing = aimed.recovery, commit.sent.worker, None
     if spec.action in _DELIVERED_AT_ONCE:
         missing = _delivered(commit)
     if spec.ending == "kill":
         recovery.kill(worker)
     elif spec.action.startswith("pause"):
-        trap.await_takeover(worker, alone_s=spec.lasts_s)
+        aimed.await_takeover(worker, alone_s=spec.lasts_s)
     if spec.delivery == "before-restart":
         missing = _delivered(commit)
     elif spec.delivery:
-        trap.watch_for_successor(commit, deliver_first=spec.delivery == "before-successor")
+        aimed.watch_for_successor(commit, deliver_first=spec.delivery == "before-successor")
     if spec.maintenance:
-        missing = _maintain(trap, spec.maintenance) or missing
+        missing = _maintain(aimed, spec.maintenance) or missing
     if spec.ending:
-        commit.answer(Answer(status=int(spec.ending)) if spec.ending.isdecimal() else None)
+        aimed.answer(Answer(status=int(spec.ending)) if spec.ending.isdecimal() else None)
     else:
-        commit.let_pass()
+        aimed.answer(commit.deliver())
     if spec.delivery.endswith("successor"):
         recovery()  # its instance is started again
-        missing = trap.await_successor(commit, within_s=spec.lasts_s)
+        missing = aimed.await_successor(commit, within_s=spec.lasts_s)
         commit.deliver()
     return missing
 
@@ -209,20 +209,20 @@ def _delivered(commit: PendingCommit) -> str | None:
     return None if 200 <= status < 300 else f"the server itself refused commit {commit.sent.number}, with {status}"
 
 
-def _maintain(trap: CommitTrap, kind: Maintenance) -> str | None:
+def _maintain(aimed: AimedCommit, kind: Maintenance) -> str | None:
     """A table's newest snapshot never expires, so a compaction comes before an expiry."""
-    context, name = trap.recovery.context, trap.sink.name
+    context, name = aimed.recovery.context, aimed.sink.name
     output = context.stores[name]
     if not isinstance(output, Maintained):
         raise HarnessError(
             f"outputs.{name}: the class of its store declares the maintenance {kind}, but has no method `maintain`, "
             "which runs it; add the method to that class"
         )
-    steps: list[Maintenance] = [each for each in ("compaction", "expiry") if each in trap.sink.traits.maintenance]
+    steps: list[Maintenance] = [each for each in ("compaction", "expiry") if each in aimed.sink.traits.maintenance]
     changed = False
     for step in steps[: steps.index(kind) + 1]:
         if changed := output.maintain(step):
-            context.note(OutputMaintained(fault=trap.recovery.id, output=name, maintenance=step))
+            context.note(OutputMaintained(fault=aimed.recovery.id, output=name, maintenance=step))
     return None if changed else f"the {kind} of {name} changed nothing"
 
 

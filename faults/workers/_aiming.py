@@ -12,7 +12,6 @@ write and a change of the state, the next write is tried with shorter steps.
 """
 
 import os
-import threading
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -22,6 +21,7 @@ from pathlib import Path
 from onceproof.faults.requests._requests import wire
 from onceproof.harness.context.fault import Deadline, DeadlineError, FaultContext, HarnessError, topology, until
 from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.operations.http_trap import HttpTrap
 from onceproof.harness.context.store import Opened, Proxied
 from onceproof.harness.context.store_proxy import PendingCommit
 from onceproof.harness.context.visible_rows import visible_size
@@ -56,33 +56,28 @@ def at_request(context: FaultContext, fault: str, worker: int, api: Api) -> str:
 
 def at_store_commit(context: FaultContext, fault: str, worker: int, outputs: Sequence[Proxied]) -> str:
     """Kill an instance when a store has applied its next commit, before it gets the answer."""
-    held: list[PendingCommit] = []
-    applied = threading.Event()
 
-    def keep_answer(commit: PendingCommit) -> bool:
-        if commit.sent.source != f"worker-{worker}":
-            return False
-        if not 200 <= (answer := commit.deliver()).status < 300:
-            commit.answer(answer)
-            return True
-        held.append(commit)
-        applied.set()
-        return True
+    def is_of_worker(commit: PendingCommit) -> bool:
+        return commit.sent.worker == worker
 
-    releases = [each.commits().take(fault, keep_answer) for each in outputs]
+    def has_hit() -> bool:
+        return any(trap.hits for trap in traps)
+
+    traps = [
+        output.commits().set(HttpTrap(name=fault, action="keep-response", aims_at=is_of_worker, lasts=True))
+        for output in outputs
+    ]
     try:
         what, deadline_s = "its next commit to the store", context.patient(_WRITE_S)
-        until(what, applied.is_set, deadline_s=deadline_s, every_s=0.02, abort=context.check_aborted)
+        until(what, has_hit, deadline_s=deadline_s, every_s=0.02, abort=context.check_aborted)
     except DeadlineError as error:
         return str(error).partition(";")[0]
     finally:
         try:
             context.workers.kill(worker)
         finally:
-            for release in releases:
-                release()
-            for commit in held:
-                commit.answer(None)
+            for trap in traps:
+                trap.end()
     return ""
 
 

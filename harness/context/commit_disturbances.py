@@ -1,11 +1,22 @@
 """Disturb the writes to an output whose commits pass through a store proxy. Its other requests pass as ever."""
 
+from collections.abc import Mapping
+
 from onceproof.harness.base.http_server import Answer
-from onceproof.harness.context.store import Disturbance, held_in_steps
+from onceproof.harness.context.operations.http_trap import HttpTrap
+from onceproof.harness.context.operations.trap import Action
+from onceproof.harness.context.store import Disturbance, disturbance_by
 from onceproof.harness.context.store_proxy import Commits, PendingCommit
 from onceproof.harness.model.stores.store_traits import Mode
 
-MODES: tuple[Mode, ...] = ("refused", "outage", "answer-lost", "throttled", "held")
+_ACTIONS: Mapping[Mode, Action] = {
+    "refused": "answer",
+    "outage": "close",
+    "answer-lost": "drop-response",
+    "throttled": "answer",
+    "held": "withhold",
+}
+MODES = tuple(_ACTIONS)
 OF_TABLES: tuple[Mode, ...] = ("outage", "held")  # the fault `store-commit` refuses their commits, and loses answers
 
 
@@ -19,33 +30,6 @@ _OF_S3 = {"refused": _of_s3(500, "InternalError"), "throttled": _of_s3(503, "Slo
 
 def disturb(commits: Commits, mode: Mode, fault: str) -> Disturbance:
     """Begin one of `MODES`. Errors are those of S3."""
-    if mode == "held":
-        return held_in_steps(lambda once: _hold(commits, fault, once=once))
-    met: list[int] = []
-
-    def fail(commit: PendingCommit) -> bool:
-        if mode == "answer-lost" and (met or commit.deliver().status >= 300):
-            return False
-        met.append(commit.sent.number)
-        commit.answer(_OF_S3.get(mode))
-        return True
-
-    return Disturbance(end=commits.take(fault, fail), reached=lambda: bool(met))
-
-
-def _hold(commits: Commits, fault: str, *, once: bool) -> Disturbance:
-    held: list[PendingCommit] = []
-
-    def hold(commit: PendingCommit) -> bool:
-        if wanted := not (once and held):
-            held.append(commit)
-        return wanted
-
-    release = commits.take(fault, hold)
-
-    def end() -> None:
-        release()
-        for commit in (each for each in held if not each.abandoned):
-            commit.let_pass()
-
-    return Disturbance(end=end, reached=lambda: bool(held))
+    lasts = mode not in ("answer-lost", "held")
+    trap = HttpTrap[PendingCommit](name=fault, action=_ACTIONS[mode], lasts=lasts, response=_OF_S3.get(mode))
+    return disturbance_by(commits.set(trap))

@@ -3,7 +3,7 @@
     proxy = StoreProxy("http://127.0.0.1:8333", note, failed)
     commits = proxy.watch("lake", recognise)        each commit of the output `lake` is recorded
     proxy.url(0)                                    where worker-0 finds the server
-    release = commits.take(fault, wanted)           the commits that `wanted` returns true for are the fault's
+    commits.set(HttpTrap(name=fault, action=…))     the commits that it takes are recorded as the fault's
 
 Every other request passes as it is, with its `Host`, so that signatures hold.
 """
@@ -21,10 +21,11 @@ import xxhash
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.http_server import Answer, Client, HttpServer, Request
 from onceproof.harness.context.object_changes import ObjectChanges
+from onceproof.harness.context.operations.http_trap import HttpTrap, HttpTraps, respond
+from onceproof.harness.context.operations.trap import AT_RESPONSE
 from onceproof.harness.record.events import Event, StoreCommitAnswered, StoreCommitDelivered, StoreCommitSent
 
 _TIMEOUT_S = 60.0
-_EVERY_S = 0.02
 _BODY_BYTES_MAX = 512 << 20  # Hadoop sends up to 128 MiB in one PUT
 _OF_CONNECTION = {b"connection", b"keep-alive", b"transfer-encoding", b"content-length", b"upgrade"}
 
@@ -48,14 +49,15 @@ Recognise = Callable[[Request], CommitRequest | None]
 
 
 class PendingCommit:
-    """A commit that has arrived. Its instance waits until it is `answer`ed, from any thread, or has `abandoned` it."""
+    """A commit that has arrived. `fault` is the name of the trap that has taken it, if any."""
 
     def __init__(self, sent: StoreCommitSent, send: Callable[[], Answer], note: Callable[[Event], object]) -> None:
-        self.sent, self.fault, self.abandoned = sent, "", False
-        self._send, self._note = send, note
-        self._lock, self._decided = threading.Lock(), threading.Event()
+        self.sent = sent
+        self.fault = ""
+        self._send = send
+        self._note = note
+        self._lock = threading.Lock()
         self._servers: Answer | None = None
-        self._given: Answer | None = None
 
     def deliver(self) -> Answer:
         """Send it to the server, once, even if its instance has gone. Raises HarnessError if no answer comes."""
@@ -65,23 +67,10 @@ class PendingCommit:
                 self._note(self._event(StoreCommitDelivered, self._servers.status))
             return self._servers
 
-    def answer(self, answer: Answer | None) -> None:
-        """Give its instance an answer; None ends the connection. Only the first call counts."""
-        if not self._decided.is_set():
-            self._given = answer
-            self._decided.set()
-
-    def let_pass(self) -> None:
-        """Deliver it, and give its instance the server's answer."""
-        self.answer(self.deliver())
-
-    def serve(self, client: Client, closed: threading.Event) -> None:
-        """Wait for the answer, and send it."""
-        while not self._decided.wait(_EVERY_S) and client.connected and not closed.is_set():
-            pass
-        given, self.abandoned = self._given, not self._decided.is_set()
-        reached = given is not None and client.connected and client.answer(given)
-        self._note(self._event(StoreCommitAnswered, given.status if given and reached else None))
+    def answer(self, client: Client, answer: Answer | None) -> None:
+        """Give its instance an answer, if there is one, and record whether that has reached it."""
+        reached = answer is not None and client.connected and client.answer(answer)
+        self._note(self._event(StoreCommitAnswered, answer.status if answer and reached else None))
 
     def _event(self, kind: type[StoreCommitDelivered | StoreCommitAnswered], status: int | None) -> Event:
         keys = {"source": self.sent.source, "output": self.sent.output, "number": self.sent.number}
@@ -94,8 +83,8 @@ class Commits:
     def __init__(self, output: str, recognise: Recognise) -> None:
         self.output, self.recognise = output, recognise
         self.sent = self.applied = 0
-        self._takers: dict[object, tuple[str, Callable[[PendingCommit], bool]]] = {}
-        self._lock = threading.RLock()
+        self._traps = HttpTraps[PendingCommit]()
+        self._lock = threading.Lock()
 
     def next_number(self) -> int:
         """Count a commit that has arrived, and return its number."""
@@ -103,26 +92,25 @@ class Commits:
             self.sent += 1
             return self.sent
 
-    def take(self, fault: str, wanted: Callable[[PendingCommit], bool]) -> Callable[[], object]:
-        """Offer each commit to a fault, until the returned function is called. One that it wants, it must answer."""
-        key = object()
-        with self._lock:
-            self._takers[key] = fault, wanted
+    def set(self, trap: HttpTrap[PendingCommit]) -> HttpTrap[PendingCommit]:
+        """Set a trap and return it. One that acts on responses takes only commits that the server has accepted."""
+        is_wanted = trap.aims_at
+        acts_on_responses = trap.action in AT_RESPONSE
 
-        def release() -> None:
-            with self._lock:
-                self._takers.pop(key, None)
+        def aims_at(commit: PendingCommit) -> bool:
+            if not is_wanted(commit):
+                return False
+            commit.fault = trap.name  # before it can be delivered, here or by a fault that has seen the hit
+            return not acts_on_responses or 200 <= commit.deliver().status < 300
 
-        return release
+        trap.aims_at = aims_at
+        return self._traps.set(trap)
 
-    def is_taken(self, commit: PendingCommit) -> bool:
-        """Offer a commit to the faults, and return whether one has taken it."""
-        with self._lock:
-            for commit.fault, wanted in list(self._takers.values()):  # it may answer at once
-                if wanted(commit):
-                    return True
-            commit.fault = ""
-            return False
+    def serve(self, commit: PendingCommit, client: Client) -> None:
+        """Deliver a commit and answer it, unless a trap does otherwise."""
+        trap = self._traps.spring(commit, commit.sent.worker)
+        commit.fault = trap.name if trap else ""
+        commit.answer(client, respond(trap, commit.deliver, client))
 
 
 class StoreProxy:
@@ -162,10 +150,7 @@ class StoreProxy:
     def _handle(self, worker: int, request: Request, client: Client) -> None:
         for commits in self._watched:
             if found := commits.recognise(request):
-                commit = self._arrived(worker, request, commits, found)
-                if not commits.is_taken(commit):
-                    commit.let_pass()
-                commit.serve(client, self._closed)
+                commits.serve(self._arrived(worker, request, commits, found), client)
                 return
         incarnation, answer = self._incarnation(worker), self._send(request)
         if answer.status < 300:

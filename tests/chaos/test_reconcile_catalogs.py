@@ -19,6 +19,7 @@ from onceproof.harness.base import host, paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.properties import properties
+from onceproof.harness.context.operations.http_trap import HttpTrap
 from onceproof.harness.context.rest_catalog import RestCatalog
 from onceproof.harness.context.store_servers import StoreServers
 from onceproof.stores.iceberg import connect, requests
@@ -83,7 +84,7 @@ def test_the_real_connect_sink_is_in_flight_while_its_catalog_is_down_and_its_lo
     first, second, third = recent(past, 3)
     past.create(f"{past.group}.control", partitions=1)
     with closing(StoreServers()) as servers, pytest.MonkeyPatch.context() as patch:
-        s3, catalog, held = servers.s3(), servers.catalog(), []
+        s3, catalog = servers.s3(), servers.catalog()
         catalog.namespace("shop")
         commits, client = (
             catalog.proxy.watch("lake", partial(requests.recognise, "shop.orders")),
@@ -94,14 +95,13 @@ def test_the_real_connect_sink_is_in_flight_while_its_catalog_is_down_and_its_lo
         reconcile = partial(past.reconcile, *store(catalog=catalog.uri, table="shop.orders", **keys), "--began", "1h")
 
         def announce(records):
-            """Return what ends the outage."""
-            held.clear()
-            release = commits.take("outage", lambda commit: held.append(commit) is None)
+            """Return the trap that holds the commits."""
+            outage = commits.set(HttpTrap(name="outage", action="withhold", lasts=True))
             past.write(past.inputs, records)
-            until("the commit", lambda: held, deadline_s=90)
+            until("the commit", lambda: outage.hits, deadline_s=90)
             offsets = past.cluster.admin.group_offsets(past.group)
             assert {at: offset for at, (offset, _) in offsets.items()} == past.cluster.ends(past.inputs)
-            return release
+            return outage
 
         def await_rows(number):
             def has_them():
@@ -111,20 +111,19 @@ def test_the_real_connect_sink_is_in_flight_while_its_catalog_is_down_and_its_lo
             until(f"{number} rows", has_them, deadline_s=90, every_s=0.3)
 
         with worker(past, servers, file):
-            release = announce(first)
+            outage = announce(first)
             found = reconcile()
             assert (found.inputs, found.findings) == ({"in-flight": 30}, {})
-        release()
+        outage.end_with(None)
         # The loss needs a coordinator that has never committed, and an empty cycle may have come first.
         past.cluster.admin.delete_group(f"{past.group}-coord")
         past.write(past.inputs, second)
         with worker(past, servers, file):
             await_rows(60 - lost)
-            release = announce(third)
+            outage = announce(third)
             found, right = reconcile(*past.state), ("invalid", places(first)) if lost else ("valid", [])
             assert (found.verdict, found.lost, found.inputs["in-flight"]) == (*right, 30), found.reasons
-            release()
-            held[0].let_pass()
+            outage.end()
             await_rows(90 - lost)
             found = reconcile()
             assert (found.verdict, found.lost, found.inputs["matched"]) == (*right, 90 - lost)

@@ -77,10 +77,10 @@ def test_behind_the_proxy_it_comes_when_the_store_has_applied_a_commit_of_the_ta
             except ConnectionError:
                 steps.append("no answer")
 
-    def take(fault, wanted):
-        release = commits.take(fault, wanted)
+    def set_and_write(trap):
+        commits.set(trap)
         writers.start()
-        return release
+        return trap
 
     writers = threading.Thread(target=lambda: list(map(commit, (1, 0, 0))))
     server = HttpServer(lambda _, client: client.answer(Answer(status=next(statuses))), steps.append)
@@ -88,7 +88,7 @@ def test_behind_the_proxy_it_comes_when_the_store_has_applied_a_commit_of_the_ta
         commits = proxy.watch("lake", lambda _: CommitRequest(id="1"))
         workers = SimpleNamespace(kill=lambda worker: steps.append(f"kill {worker}"))
         context = SimpleNamespace(workers=workers, patient=lambda _: 10, check_aborted=lambda: None)
-        output = SimpleNamespace(commits=lambda: SimpleNamespace(take=take))
+        output = SimpleNamespace(commits=lambda: SimpleNamespace(set=set_and_write))
         assert not _aiming.at_store_commit(context, "0-kill-worker", 0, [output])
         writers.join()
     assert steps == [200, 409, "kill 0", "no answer"]

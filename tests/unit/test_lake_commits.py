@@ -12,6 +12,7 @@ from deltalake import CommitProperties, DeltaTable, Transaction
 from onceproof import Place
 from onceproof.harness.base.http_server import Answer, Request
 from onceproof.harness.context.lakes.storage import Storage
+from onceproof.harness.context.operations.http_trap import HttpTrap
 from onceproof.harness.context.store import RunSite
 from onceproof.harness.context.store_servers import StoreServers
 from onceproof.harness.model import registry
@@ -66,14 +67,12 @@ def test_a_delta_commit_whose_answer_is_lost_is_applied_again_after_a_compaction
     assert request.files == [each.path for each in commit.added] and sent(run, "lak") == []
     monkeypatch.undo()
 
-    def lose(pending):
-        release()
-        pending.deliver()
+    def apply_and_maintain():
+        trap.caught.deliver()
         assert output.maintain("compaction") and output.maintain("expiry")
-        pending.answer(Answer(status=503))
-        return True
 
-    release = output.commits().take("fault", lose)
+    trap = HttpTrap(name="fault", action="answer", response=Answer(status=503), on_hit=apply_and_maintain)
+    output.commits().set(trap)
     stores.to_delta(output.address(0), [{"n": 2}], **options)
     assert numbers(output) == [0, 1, 2, 2]
     assert [(it.id, it.operation) for it in output.history().commits] == [
