@@ -62,6 +62,17 @@ def test_a_write_to_a_partition_is_refused_too(start):
     fault.end()
 
 
+@pytest.mark.parametrize("statement", ["INSERT INTO recent VALUES (1)", "SELECT book()"])
+def test_a_write_whose_request_does_not_name_the_table_is_refused_too(start, statement):
+    dependencies = start("postgresql")
+    dependencies.execute("db", "CREATE TABLE entries (id int); CREATE VIEW recent AS SELECT * FROM entries")
+    dependencies.execute("db", f"CREATE FUNCTION book() RETURNS void LANGUAGE sql AS '{INSERT}'")
+    fault = disturbances.of_table(server.jdbc_url(dependencies.reader("db")), "entries", "refused", "fault")
+    assert not write(dependencies, [statement])
+    assert fault.reached()
+    fault.end()
+
+
 def test_a_hold_does_not_wait_for_a_transaction_that_it_holds_at_another_table(start):
     dependencies = start("postgresql")
     dependencies.execute("db", "CREATE TABLE entries (id int); CREATE TABLE marks (id int)")

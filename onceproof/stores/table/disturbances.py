@@ -1,5 +1,8 @@
 """Disturb the writes to a table of an application, by its database's own means.
 
+These faults aim at a table, and a trap can only aim at a request. The server alone knows that a request writes to the
+table through a view, a partition, a function or another trigger, or under TLS. And an output's own URL has no tap.
+
 On PostgreSQL a trigger acts only while a session of the harness holds an advisory lock, so the end of that session
 heals the fault. A deferred trigger runs inside COMMIT: while a client waits there, its responses begin to be
 lost. That counts only if its transaction then commits, which it does not after SET CONSTRAINTS ALL IMMEDIATE or in the
