@@ -78,8 +78,8 @@ class AimedCommit:
         self._at_successor.aims_at = is_successor
         if deliver_first:
             self._at_successor.on_hit = held.deliver
-        self._commits.set(self._at_next_write)
         self._commits.set(self._at_successor)
+        self._commits.set(self._at_next_write)
 
     def await_successor(self, held: PendingCommit, *, within_s: float) -> str | None:
         """Wait until the server has answered the successor. Return a message if no commit at all has followed.
