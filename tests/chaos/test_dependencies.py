@@ -94,6 +94,14 @@ def test_a_counter_that_is_retried_after_a_lost_response(project):
     assert project.passes("dependency-answer-lost", "dependency-killed", "commit-ahead")
 
 
+@pytest.mark.parametrize("kept", ["all", "reads", "none"])
+def test_the_response_to_a_commit_is_lost_on_any_connection(project, kept):
+    options = (project.url("mysql"), "--before-start=counter.sql")
+    project.init(f"checking_counter.py {kept}", *project.server("mariadb"), *options)
+    for plan in ("sweep", "dependency-answer-lost"):
+        assert project.findings(plan) == {"wrong-aggregate": "retry-after-lost-answer"}
+
+
 def test_a_relay_from_mysql_that_starts_slowly(project):
     options = (project.url("mysql"), "--before-start=outbox.sql", "--guarantee=orders=at-least-once")
     project.init("mysql_relay.py {bootstrap} {state}", *project.server("mariadb"), *options, samples="orders.sql")
