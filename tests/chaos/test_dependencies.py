@@ -98,8 +98,8 @@ def test_a_counter_that_is_retried_after_a_lost_response(project):
 def test_the_response_to_a_commit_is_lost_on_any_connection(project, kept):
     options = (project.url("mysql"), "--before-start=counter.sql")
     project.init(f"checking_counter.py {kept}", *project.server("mariadb"), *options)
-    for plan in ("sweep", "dependency-answer-lost"):
-        assert project.findings(plan) == {"wrong-aggregate": "retry-after-lost-answer"}
+    assert project.findings("sweep") == {"wrong-aggregate": "write-not-idempotent"}
+    assert project.findings("dependency-answer-lost") == {"wrong-aggregate": "retry-after-lost-answer"}
 
 
 def test_a_relay_from_mysql_that_starts_slowly(project):

@@ -9,6 +9,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.plans import trials
 from onceproof.harness.model.plans.trials import Kind, Strike, Trial
 from onceproof.harness.model.scenarios import scenario
+from onceproof.suite.campaigns.battery import plans
 
 SAMPLES = str(Path(__file__).parents[1] / "chaos/dependent/payments.jsonl")
 OF_EPISODES = {"app": {"command": ["true"]}, "inputs": {"payments": {"samples": SAMPLES}}, "outputs": {"paid": {}}}
@@ -99,3 +100,23 @@ def test_a_bad_key_of_the_sweep_gives_one_line(keys, says):
 def test_the_sweep_needs_samples(app):
     with pytest.raises(BadInput, match="allowed only for an application whose inputs have `samples`"):
         sweep_with({}, {"workload": {"name": "copy"}, **app})
+
+
+IN_SQLITE = {"outputs": {"totals": {"jdbc": "{database}"}}, "workload": {"database": "sqlite"}}
+
+
+@pytest.mark.parametrize(
+    ("position", "tables", "is_skipped"),
+    [
+        ("none", IN_SQLITE, True),
+        ("group", IN_SQLITE, False),
+        ("none", IN_SQLITE | {"workload": {"database": "postgresql"}}, False),
+        ("none", IN_SQLITE | {"dependencies": {"cache": {"address": "redis://localhost:6379"}}}, False),
+        ("none", {}, False),
+    ],
+)
+def test_a_program_that_sends_no_writes_to_any_server_has_no_sweep(position, tables, is_skipped):
+    app = {"command": ["true", "{database}"] if tables else ["true"], "transactional": False, "position": position}
+    loaded = scenario.parse({"name": "a", "about": "b", **OF_EPISODES, "app": app, **tables}, where="app.toml")
+    [sweep] = (case for case in plans.every(loaded) if case.sweeps)
+    assert bool(sweep.skipped) == is_skipped

@@ -28,6 +28,9 @@ _HARMLESS = (
 _READING_FUNCTIONS = re.compile(
     r"pg_(?!notify|logical_emit)\w+|(current|txid|to)_\w+|json\w*|(get|release)_lock|(next|curr|last)val|last_insert_id"
     "|now|version|database|set_config|coalesce|nullif|cast|exists|extract|count|unnest|generate_series"
+    r"|sum|min|max|avg|\w+_agg|bool_\w+|group_concat|row_number|(dense_)?rank|lag|lead|greatest|least|if(null)?"
+    r"|abs|round|floor|ceil|lower|upper|concat\w*|substr\w*|trim|length|md5|hex|date\w*|unix_timestamp|convert|row|array"
+    r"|not|case|format_type|\w+_description"
 )
 _QUERIES = ("SELECT", "WITH", "TABLE", "VALUES", "DECLARE", "(")
 _WRITES = {"INSERT": "INSERT INTO", "REPLACE": "REPLACE INTO", "MERGE": "MERGE INTO", "DELETE": "DELETE FROM"}
@@ -101,13 +104,27 @@ def _begins_with(pattern: str, text: str) -> bool:
 
 
 def _query(words: Sequence[Token]) -> Statement:
-    """Nothing says what a user's function does."""
+    """Nothing says what a user's function does, whether it is a column or takes the place of a table."""
     place = _place_of_from(words)
-    name, is_function = _name(words, place or 1)
+    named = [_name(words, start) for start in (place or 1, *_places_of_columns(words[: place or None]))]
+    functions = (name for name, is_function in named if is_function)
+    if writing := next((name for name in functions if not _READING_FUNCTIONS.fullmatch(name)), None):
+        return Statement("write", f"SELECT {writing}()", _shape(words), (f"{writing}()",))
+    name, is_function = named[0]
     if is_function:
-        kind: Literal["read", "write"] = "read" if _READING_FUNCTIONS.fullmatch(name) else "write"
-        return Statement(kind, f"SELECT {name}()", _shape(words), (f"{name}()",))
+        return Statement("read", f"SELECT {name}()", _shape(words))
     return Statement("read", f"SELECT FROM {name}".strip(), _shape(words)) if place else Statement("other")
+
+
+def _places_of_columns(words: Sequence[Token]) -> Iterator[int]:
+    """Yield where each column begins, in the words of a query before its FROM."""
+    depth = 0
+    has_begun = False
+    for place, word in enumerate(words[:-1]):
+        depth += (word.keyword == "(") - (word.keyword == ")")
+        has_begun |= not depth and word.keyword == "SELECT"
+        if has_begun and not depth and word.keyword in ("SELECT", ",") and words[place + 1].keyword != "DISTINCT":
+            yield place + 1
 
 
 def _writes(words: Sequence[Token]) -> Iterator[tuple[str, str]]:
