@@ -2,6 +2,8 @@
 
 import json
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -26,6 +28,16 @@ def test_after_a_fix_only_the_failed_trial_is_repeated(tmp_path):
     described(tmp_path, "right")
     passed = onceproof(tmp_path, "battery", "app.toml", "--last-failed")
     assert passed.stdout.splitlines()[-1].startswith("PASSED: nothing was found; 1 of 1 trial tried, 1 plan passed")
+
+
+def test_a_quick_battery_in_pytest_fails_with_the_trial(tmp_path):
+    described(tmp_path, "announce-if-new")
+    test = '@pytest.mark.chaos(app="app.toml")\ndef test_it(chaos):\n    chaos.battery(quick=True)\n'
+    (tmp_path / "test_it.py").write_text(f"import pytest\n{test}")
+    command = [sys.executable, "-m", "pytest", "-m", "chaos", "--chaos-keep"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 1
+    assert "killed after `COMMIT of lines`, before `Produce to announced`" in done.stdout
 
 
 def test_a_resumed_battery_tries_what_its_sweep_had_no_time_for(tmp_path):

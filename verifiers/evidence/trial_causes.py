@@ -54,10 +54,13 @@ class Trials:
         self._of_episodes = {episode: event for event in self._ended for episode in event.episodes}
 
     def of(self, damage: tuple[Copy | None, Difference | SharedDifference]) -> TrialEnded | None:
-        """Return the trial of a damaged episode, or the first one in which a total has gone wrong."""
+        """Return the trial of a damaged episode, or the last one in which a total has gone wrong.
+
+        After an earlier one, that total may only have been late.
+        """
         copy, difference = damage
         if copy is None:
-            return next((event for event in self._ended if difference.output in event.totals), None)
+            return next((event for event in reversed(self._ended) if difference.output in event.totals), None)
         return self._of_episodes.get(copy.episode)
 
 
@@ -72,7 +75,7 @@ def cause_of(event: TrialEnded, difference: Difference | SharedDifference) -> Ca
     if "take-over" in kinds:
         cause = OVERLAP if is_surplus else OTHER
     elif is_surplus:
-        cause = REPEATED if trial_words.repeated_writes(event) else OTHER
+        cause = REPEATED if difference.is_repeat or trial_words.repeated_writes(event) else OTHER
     elif trial_words.rarer_writes(event):
         cause = GAP if kinds[-1].startswith("kill") else NOT_RETRIED
     times = [*event.hits, *(operation.at for operation in event.operations)]
