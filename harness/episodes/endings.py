@@ -34,17 +34,19 @@ def unexplained(
     """Yield what is left of the differences of an episode whose `marked` effects show an allowed ending."""
     steps = standard.steps_about(marked)
     rows = {effect[:2] for effect in marked}
-    writing = (step for step in range(standard.steps) if any(own[:2] in rows for own in standard.added_by(step)))
+    preceding = {record for effect in marked for record in _records_before(effect, standard)}
+    added = (set(standard.added_by(step)) - preceding for step in range(standard.steps))
+    writing = (step for step, effects in enumerate(added) if any(own[:2] in rows for own in effects))
     earlier = standard.stored(standard.beginnings[next(writing, 0)])
     for difference in differences:
         twice = tuple(effect for effect, count in Counter(difference.extra).items() if count > 1)
-        was_there = any(
-            own == lost or (own.key and own[:2] == lost[:2]) for lost in difference.missing for own in earlier
-        )
+        was_there = any(_is_version(own, lost, standard) for lost in difference.missing for own in earlier)
         is_earlier_loss = was_there and not difference.extra
         is_beside = is_earlier_loss or not difference.may_follow_from(steps)
         if is_beside or difference.is_allowed or _has_unlisted_value(difference, standard, promises):
             yield difference
+        elif preceding.intersection(difference.missing) and not difference.extra:
+            yield difference.in_doubt("differs")
         elif twice and promises.guarantee(difference.output) != "at-least-once":
             yield Difference(output=difference.output, cls="duplicate", extra=twice).in_doubt("differs")
         elif not promises.has_invariants and any(_has_new_amount(effect, standard) for effect in difference.extra):
@@ -62,6 +64,20 @@ def disagreeing(effects: Mapping[int, Sequence[Effect]], standard: Standard) -> 
             if others := sorted(kinds.get(row.without_amounts(), set()).difference(of_episode)):
                 difference = Difference(output=row.output, cls="wrong-aggregate", missing=(others[0],), extra=(row,))
                 yield episode, difference.in_doubt("amounts-of-ending")
+
+
+def _records_before(marked: Effect, standard: Standard) -> list[Effect]:
+    """Return the records that usually precede a marked one with its key, if only its amounts are unusual."""
+    of_key = [own for own in standard.beginnings[-1] if own.key and own[:2] == marked[:2]]
+    kinds = [own.without_amounts() for own in of_key]
+    kind = marked.without_amounts()
+    return of_key[: kinds.index(kind)] if kind in kinds else []
+
+
+def _is_version(earlier: Effect, later: Effect, standard: Standard) -> bool:
+    """Return whether two effects are the same, or the later one takes the place of the earlier one."""
+    has_its_key = bool(earlier.key) and earlier[:2] == later[:2]
+    return earlier == later or (has_its_key and earlier not in standard.beginnings[-1])
 
 
 def _has_unlisted_value(difference: Difference, standard: Standard, promises: Promises) -> bool:

@@ -107,6 +107,20 @@ def test_an_ending_that_is_an_amount_explains_no_duplicate(tmp_path, monkeypatch
     assert verdict(service, during("times-out", deliver)) == found
 
 
+@pytest.mark.parametrize(("deliver", "found"), [(World.deliver, "valid"), (during("drops"), "unknown")])
+def test_an_ending_that_is_an_amount_leaves_the_loss_of_the_record_before_open(tmp_path, monkeypatch, deliver, found):
+    def handle(world, order):
+        if not world.memory.get("drops"):
+            world.produce("events", order["id"], {"id": order["id"], "type": "PLACED"})
+        captured = 0 if world.memory.get("times-out") else order["cents"]
+        world.produce("events", order["id"], {"id": order["id"], "type": "SETTLED", "captured": captured})
+
+    service = Service(tmp_path, "", per_record(handle))
+    service.draft(life("order", cents=1250))
+    change_promises(monkeypatch, endings={"events.captured": ["0"], "events.value.captured": ["0"]})
+    assert verdict(service, during("times-out", deliver)) == found
+
+
 def test_an_order_before_its_product_explains_no_stock_that_is_taken_three_times(tmp_path, monkeypatch):
     def handle(world, request):
         body = request.body

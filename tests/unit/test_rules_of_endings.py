@@ -48,6 +48,23 @@ def test_an_ending_explains_no_loss_of_what_was_there_before_its_row(missing, le
     assert left_of(Difference(output=missing.output, cls="lost", missing=(missing,))) == left
 
 
+@pytest.mark.parametrize(
+    ("step", "left"),
+    [
+        ("opened", [("events", "lost")]),
+        ("authorised", [("events", "differs")]),
+        ("shipped", []),
+    ],
+)
+def test_an_ending_that_is_an_amount_begins_at_its_own_record(step, left):
+    usual = {name: effect("events", "a", type=name) for name in ("opened", "authorised", "shipped")}
+    saga = writing([usual["opened"]], [usual["authorised"], PAYMENT, usual["shipped"]])
+    unpaid = effect("events", "a", type="PAID", by="card", cents="0")
+    loss = Difference(output="events", cls="lost", missing=(usual[step],))
+    promises = Promises(endings={"events.cents": ["0"]})
+    assert verdicts(endings.unexplained([loss], [unpaid], saga, promises)) == left
+
+
 def test_what_a_guarantee_allows_beside_an_ending_is_still_counted():
     dropped = Difference(output="mails", cls="lost", missing=(RECEIPT,), is_allowed=True)
     assert left_of(dropped) == [("mails", "allowed")]
