@@ -112,13 +112,13 @@ class RunEffects:
         """Return how the episodes differ from the standard in a look, with or without the backdrop, after the load."""
         return self._outcome(*self._compare(look, self.own_copies, self._load()), unprocessed)
 
-    def are_as_usual(self, sent: Sequence[Copy], look: Look) -> bool:
-        """Return whether some of the `own_copies` have one of their allowed ends in a look."""
+    def count_unusual(self, sent: Sequence[Copy], look: Look) -> int:
+        """Return how many of some `own_copies` have none of their allowed ends in a look."""
         assert self.standard is not None and self._reader is not None
         effects = self._read(look, max(copy.episode for copy in sent) + 1)
         matcher = Matcher(self.standard, self._promises, effects.tables)
         matches = (matcher.match(copy, effects.of(copy.episode)) for copy in sent)
-        return all(difference.is_allowed for match in matches for difference in match.differences)
+        return sum(not all(difference.is_allowed for difference in match.differences) for match in matches)
 
     def of_episode(self, episode: int, look: Look) -> Sequence[Effect]:
         """Return the effects of the latest episode in a look."""

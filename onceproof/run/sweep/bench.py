@@ -10,6 +10,7 @@ from decimal import Decimal
 from itertools import count
 
 from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.text import counted
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.fields import list_fields
@@ -93,13 +94,14 @@ class Bench:
         """Wait until the episodes have the effects of so many steps, and no operation has come for `gap_s`.
 
         Return False if the program has come to rest without that. Raises DeadlineError if it stays behind or busy.
+        Each episode that gets its effects is progress, so a slow program has time for all of them.
         """
         began = behind_at = time.monotonic()
         looked_at = 0.0
-        has_effects = False
+        lacking = len(sending.copies)
 
         def remaining() -> str:
-            nonlocal began, behind_at, looked_at, has_effects
+            nonlocal began, behind_at, looked_at, lacking
             if away := self._away():
                 began = behind_at = time.monotonic()
                 return away
@@ -112,15 +114,16 @@ class Bench:
                 behind_at = time.monotonic()
             if is_behind and needs_commits:
                 return "it has not committed its inputs"
-            has_effects = self.has_effects(sending.copies, steps, self._look())
+            lacking = self.count_lacking(sending.copies, steps, self._look())
             looked_at = time.monotonic()
             is_at_rest = is_restless or min(quiet_s, looked_at - behind_at) >= self._episodes.quiet_s
-            may_back_off = not has_effects and looked_at - began < _BACK_OFF_MAX_S and self._is_stuck()
-            return "" if has_effects or (is_at_rest and not may_back_off) else "the episode lacks its effects"
+            may_back_off = lacking and looked_at - began < _BACK_OFF_MAX_S and self._is_stuck()
+            is_over = not lacking or (is_at_rest and not may_back_off)
+            return "" if is_over else f"the effects of {counted(lacking, 'episode')} are not complete"
 
-        self._until("the effects of a single episode", remaining)
-        self._has_rested = not has_effects
-        return has_effects
+        self._until("the effects of the sweep's episodes", remaining)
+        self._has_rested = bool(lacking)
+        return not lacking
 
     def await_commits(self) -> None:
         """Wait until the program has no lag. Raises DeadlineError."""
@@ -146,10 +149,10 @@ class Bench:
         """Return whether the program has no lag, and has sent no operation for so long since a moment."""
         return time.monotonic() - max(since, self._operations.busy_at) > quiet_s and not self._episodes.is_behind()
 
-    def has_effects(self, copies: Sequence[Copy], steps: int, look: Look) -> bool:
-        """Return whether some episodes have the effects of so many steps in a look."""
+    def count_lacking(self, copies: Sequence[Copy], steps: int, look: Look) -> int:
+        """Return how many of some episodes do not have the effects of so many steps in a look."""
         so_far = [copy if len(copy.numbers) >= copy.length else replace(copy, length=steps) for copy in copies]
-        return self._episodes.effects.are_as_usual(so_far, look)
+        return self._episodes.effects.count_unusual(so_far, look)
 
     @property
     def asks_if_finished(self) -> bool:

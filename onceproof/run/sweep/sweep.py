@@ -152,7 +152,7 @@ class Sweep:
             self._episodes.renaming,
             copy,
             take_new=self._operations.take_new,
-            has_effects=lambda steps, look: bench.has_effects([copy], steps, look),
+            has_effects=lambda steps, look: not bench.count_lacking([copy], steps, look),
             settle_s=self._episodes.quiet_s,
         )
         self._recorded = recording.record(self._episodes.is_behind, _RECORDING_S, finishes=True, only=self._only_step)
