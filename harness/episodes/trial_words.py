@@ -65,6 +65,8 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
     until = _killed_at(event, at) if strike.kind == "kill-before" else at
     earlier = [other for other in _lasting(event.operations) if other.at < until and other.action != "hold"]
     telling = [other for other in earlier if _OFFSET_COMMIT not in other.label] or earlier
+    if not rarer_writes(event):  # then the write that has come twice matters, and none of another thread
+        telling = [other for other in telling if target_of(other) in repeated_writes(event)] or telling
     after = f" after `{target_of(telling[-1])}`" if telling else ""
     own = f"`{strike.target}`"
     return {
@@ -94,7 +96,11 @@ def _sequel(event: TrialEnded) -> Iterator[str]:
     if lacking and any(other.label.startswith(_RESPONSE) for other in earlier):
         yield "It had responded to its caller by then."
     later = [other for other in _lasting(event.operations) if other.at > since]
-    yield f"Then it sent {_listed([*map(target_of, later)])}." if later else "Then it sent no further write."
+    yield (
+        f"Then it sent {_listed([*dict.fromkeys(map(target_of, later))])}."
+        if later
+        else "Then it sent no further write."
+    )
     if lacking:
         yield f"{_listed(lacking)} never reached {'its server' if len(lacking) == 1 else 'their servers'}."
     if rarer := [target for target in rarer_writes(event) if target not in lacking]:

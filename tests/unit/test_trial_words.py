@@ -105,3 +105,10 @@ def test_one_of_two_equal_writes_is_missed():
     event = trial_ended(f"1: kill before {PAY}", f"{PAY}* -> withhold", f"{PAY}*", usual=[PAY, PAY])
     assert trial_words.rarer_writes(event) == [PAY]
     assert trial_words.account(event).endswith(f"`{PAY}` arrived less often than without a fault.")
+
+
+def test_a_headline_names_the_write_that_came_twice_and_not_that_of_a_relay():
+    commit, relay = "OffsetCommit of orders", "COMMIT of outbox"
+    operations = (f"{PAY}*", f"{relay}*", f"{commit}* -> withhold", f"{PAY}*", f"{commit}*")
+    event = trial_ended(f"1: kill before {commit}", *operations, usual=[PAY, relay, commit])
+    assert trial_words.headline(event) == f"`OrderPlaced`: killed after `{PAY}`, before `{commit}`"
