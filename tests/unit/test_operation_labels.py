@@ -75,6 +75,7 @@ def test_a_shape_depends_on_the_words_of_a_statement_and_not_on_its_values():
 
     assert shape("INSERT INTO t VALUES (1, 'a')") == shape("INSERT INTO t VALUES (-2.5, NULL), ($1, $2)")
     assert shape("UPDATE t SET sent = 1") != shape("UPDATE t SET paid = 1")
+    assert len({shape(f"UPDATE t SET qty = {new}") for new in ("$1", "qty + $1", "qty - $1")}) == 3
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 """Which trials a sweep chooses for the operations of a sample, and in which order."""
 
+from dataclasses import replace
+
 import pytest
 
 from onceproof.harness.model.plans import trials
@@ -35,6 +37,15 @@ def test_each_write_meets_each_fault_and_each_other_operation_fails_once():
         "1: refuse SELECT FROM stock",
         "1: refuse INSERT INTO orders",
     }
+
+
+def test_a_variant_gets_only_the_faults_that_make_a_write_come_twice():
+    choice = single_faults(ORDER, replace(ORDER, step=1, is_variant=True))
+    assert having("2: ", choice) == [
+        "2: kill before COMMIT of orders",
+        "2: kill before Produce to placed",
+        "2: lose the response to COMMIT of orders",
+    ]
 
 
 def test_the_kills_of_all_samples_come_first():

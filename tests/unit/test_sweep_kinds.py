@@ -34,6 +34,23 @@ def test_one_sample_stands_for_those_with_its_operations():
     assert kinds(steps, [INSERTS, INSERTS, UPDATES]) == [(1, "Placed"), (2, "Paid")]
 
 
+@pytest.mark.parametrize(
+    ("other", "is_variant"),
+    [
+        ({"type": "delivery", "qty": 5, "urgent": False}, True),
+        ({"type": "count", "qty": 5, "urgent": True}, True),
+        ({"type": "count", "delta": 5, "urgent": False}, True),
+        ({"type": "count", "qty": 7, "urgent": False}, False),
+    ],
+)
+def test_a_sample_with_the_same_operations_and_other_words_or_fields_is_a_variant(other, is_variant):
+    renaming = Renaming([event(**other), event(type="count", qty=5, urgent=False)], [], FIRST_ID_MIN)
+    standard = writing([effect("orders", "a")], [effect("orders", "b")])
+    found = kinds_of(renaming, [UPDATES, UPDATES], standard, Promises())
+    expected = [(1, [], False), (0, [], True)] if is_variant else [(1, [0], False)]
+    assert [(kind.step, kind.alike, kind.is_variant) for kind in found] == expected
+
+
 @pytest.mark.parametrize("steps", [[event("orders"), event("returns")], [call("POST /a"), call("POST /b")]])
 def test_samples_of_other_inputs_or_routes_are_other_kinds(steps):
     assert [step for step, _ in kinds(steps, [INSERTS, INSERTS])] == [0, 1]

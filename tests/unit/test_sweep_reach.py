@@ -1,5 +1,7 @@
 """Which outputs count as swept, and what a sweep says of the operations at which it could not aim."""
 
+from dataclasses import replace
+
 import pytest
 
 from onceproof.harness.model.scenarios import scenario
@@ -79,3 +81,9 @@ def test_a_sweep_that_has_seen_all_writes_has_no_limits(shop):
 def test_each_limit_has_a_sentence(shop, keys, says):
     [sentence] = limits(shop, **keys)
     assert says in sentence
+
+
+def test_the_samples_for_which_another_one_stands_are_named(shop):
+    kinds = [replace(kind(*WRITES, step=3), alike=[2, 0])]
+    [limit] = reach.limits(shop, NONE_RECORDED, kinds, [])
+    assert limit.startswith("no trial aims at samples 1, 3, since")

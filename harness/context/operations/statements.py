@@ -5,7 +5,7 @@ import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Literal, NamedTuple
 
 from onceproof.harness.episodes.sql import tokens
@@ -163,6 +163,13 @@ def _name(words: Sequence[Token], place: int) -> tuple[str, bool]:
 
 
 def _shape(words: Sequence[Token]) -> str:
-    """Return a digest of a statement's words, which is the same for any values, and for any number of them."""
-    names = (word.identifier for word in words if word.keyword not in ("NULL", "TRUE", "FALSE"))
+    """Return a digest of a statement's words and operators, which is the same for any values and any number of them."""
+    kept = (word for word, following in pairwise([*words, words[-1]]) if not _is_value(word, following))
+    names = (word.text if word.kind == "operator" else word.identifier for word in kept)
     return f"{zlib.crc32(' '.join(dict.fromkeys(filter(None, names))).encode()):08x}"
+
+
+def _is_value(word: Token, following: Token) -> bool:
+    """A minus that touches a number may be its sign."""
+    is_sign = word.keyword == "-" and following.kind in ("integer", "constant") and following.start == word.end
+    return is_sign or word.keyword in ("NULL", "TRUE", "FALSE")

@@ -29,6 +29,7 @@ _RANKS: dict[Kind, int] = {
 _RANK_OF_SECOND_FAULTS = 3
 _RANK_OF_READS = 5
 _RANK_OF_BATCHES = 8
+_RANK_OF_VARIANTS = 8
 _LATER_ON_KAFKA = 5  # its clients retry by themselves, so a program hardly notices
 _LATER_IF_MET = 9  # for a fault that the same operation of another kind has met, which is mostly the same code
 _TAKING_EFFECT = (None, "hold", *AT_RESPONSE)
@@ -73,6 +74,12 @@ class Choice:
             delay = _LATER_ON_KAFKA * is_unlikely + _LATER_IF_MET * is_met
             self.add(Trial(kind.step, (strike,)), (rank or _RANKS[fault]) + delay)
 
+        if kind.is_variant:
+            for write in (recorded for recorded in operations if recorded.operation.is_write):
+                add("kill-before", write, _RANK_OF_VARIANTS)
+                if write.server:
+                    add("lose-response", write, _RANK_OF_VARIANTS)
+            return
         for index, recorded in enumerate(operations):
             if not recorded.operation.is_write:
                 add("refuse" if can_be_refused(recorded) else "lose-request", recorded, _RANK_OF_READS)
@@ -91,9 +98,12 @@ class Choice:
         self._usual[kind.step] = list(filter(_lasts, kind.operations))
 
     def add_second_faults(self, trial: Trial, operations: Sequence[Recorded], hit_at: float) -> None:
-        """Add a kill in each gap that the only fault of a trial has opened, unless another trial has one there."""
+        """Add a kill in each gap that the only fault of a trial has opened, unless another trial has one there.
+
+        A variant gets none.
+        """
         [first, *others] = trial.strikes
-        if others or trial.in_batch or first.kind not in _WITH_SECOND_FAULT:
+        if others or trial.in_batch or first.kind not in _WITH_SECOND_FAULT or trial.step not in self._usual:
             return
         later = [recorded for recorded in operations if recorded.at > hit_at]
         earlier = [recorded for recorded in operations if recorded.at <= hit_at]

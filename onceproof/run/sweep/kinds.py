@@ -1,6 +1,8 @@
 """Samples that cause the same operations are of one kind, and the sweep tries one sample of each kind.
 
-A write that comes several times has gaps that a single one lacks, so that makes another kind.
+A write that comes several times has gaps that a single one lacks, so that makes another kind. One statement may set an
+amount for `"type": "count"` and raise it for `"type": "delivery"`. So a sample with other words or fields is a
+*variant* of its kind, and gets the faults that make a write come twice.
 """
 
 from collections import Counter
@@ -19,11 +21,13 @@ _NAME_MAX = 40
 
 @dataclass(frozen=True, kw_only=True)
 class SampleKind:
-    """The `operations` of the sample at `step`, which stands for its kind."""
+    """The `operations` of the sample at `step`, which stands for its kind or variant, and so for the steps `alike`."""
 
     step: int
     name: str
     operations: Sequence[Recorded]
+    alike: Sequence[int] = ()
+    is_variant: bool = False
 
     @property
     def writes(self) -> list[Recorded]:
@@ -34,7 +38,7 @@ class SampleKind:
 def kinds_of(
     renaming: Renaming, of_steps: Sequence[Sequence[Recorded]], standard: Standard, promises: Promises
 ) -> list[SampleKind]:
-    """Return the kinds of the recorded samples in their order. A request that only reads is of none."""
+    """Return the kinds of the recorded samples, each before its variants. A request that only reads is of none."""
 
     def likeness(step: int) -> tuple[object, ...]:
         sample = renaming.steps[step]
@@ -49,12 +53,16 @@ def kinds_of(
         return bool(standard.changes_by(step, promises)), stays, step
 
     steps = (step for step in range(len(of_steps)) if step not in standard.reading_steps)
-    groups = list(grouped((likeness(step), step) for step in steps).values())
-    chosen = [max(alike, key=visibility) for alike in groups]
-    return [
-        SampleKind(step=step, name=_name(renaming, step, alike), operations=of_steps[step])
-        for step, alike in zip(chosen, groups, strict=True)
-    ]
+    kinds = []
+    for of_kind in grouped((likeness(step), step) for step in steps).values():
+        likeliest_first = sorted(of_kind, key=visibility, reverse=True)
+        for step, *alike in grouped((_form(renaming, step), step) for step in likeliest_first).values():
+            name = _name(renaming, step, of_kind)
+            is_variant = step != likeliest_first[0]
+            kinds.append(
+                SampleKind(step=step, name=name, operations=of_steps[step], alike=alike, is_variant=is_variant)
+            )
+    return kinds
 
 
 def single_kind(renaming: Renaming, of_steps: Sequence[Sequence[Recorded]], step: int) -> SampleKind:
@@ -79,6 +87,13 @@ def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
         if all(words.get(path) == word for words in own) and None not in of_others and set(of_others) - {word}:
             candidates.append((word in of_others, len(candidates), word))
     return min(candidates)[-1] if candidates else f"sample {step + 1}"
+
+
+def _form(renaming: Renaming, step: int) -> frozenset[tuple[str, object]]:
+    """Return the fields of a sample, with the words and flags by which a program may choose what to do."""
+    words = _words(renaming, step)
+    fields = list_fields(renaming.steps[step].record)
+    return frozenset((path, value if isinstance(value, bool) else words.get(path)) for path, value in fields)
 
 
 def _words(renaming: Renaming, step: int) -> dict[str, str]:

@@ -20,6 +20,9 @@ def limits(
     """Yield a sentence on each kind of operation at which no trial can aim. The samples have `reached` some outputs."""
     if recorded.why_partial:
         yield f"the sweep has no trials after sample {len(recorded.of_steps)}, since {recorded.why_partial}"
+    if alike := [str(step + 1) for step in sorted(step for kind in kinds for step in kind.alike)]:
+        samples = f"sample{'s' * (len(alike) > 1)} {words.listed(alike)}"
+        yield f"no trial aims at {samples}, since another sample with the same operations and words has the trials"
     if idle := dict.fromkeys(target_of(other) for other in recorded.idle if other.operation.is_write):
         yield f"no trial aims at {words.listed(idle)}, which the program also sends while it is idle"
     if recorded.lacks_commits:
