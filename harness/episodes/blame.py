@@ -69,7 +69,7 @@ class Blame:
         self._unsteady = {difference.output for copy, difference in outcome.damages if copy.episode < of_load}
         self._ends_calmly = (
             calm is not None
-            and calm.later >= calm_episodes_needed(outcome.damages, calm.earlier)
+            and calm.later >= max(1, calm_episodes_needed(outcome.damages, calm.earlier))
             and not any(copy.began > calm.since for copy, _ in outcome.damages)
         )
 

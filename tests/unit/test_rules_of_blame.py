@@ -34,6 +34,10 @@ def test_a_loss_is_a_finding_without_a_control_run_only_if_episodes_are_independ
     assert not blamed(TEN_LOSSES).is_proved(lost())
 
 
+def test_a_sweep_without_a_load_has_no_calm_episodes_that_spare_it_a_control_run():
+    assert blamed(TEN_LOSSES, calm=Calm(since=5.0, earlier=0, later=0)).needs_control
+
+
 def test_a_doubt_outweighs_a_control_run():
     assert not blamed(TEN_LOSSES, varying=()).is_proved(OPEN)
 
