@@ -25,6 +25,11 @@ def test_after_a_fix_only_the_failed_trial_is_repeated(tmp_path):
     [fault] = scenario.load(Path(re.search(r"onceproof run (\S+)", command)[1])).faults
     assert fault.trial == "2: kill before Produce to announced"
 
+    repeated = onceproof(tmp_path, "battery", "app.toml", "--last-failed")
+    assert repeated.returncode == 1, repeated.stdout + repeated.stderr
+    assert "1 of 1 trial tried" in repeated.stdout.splitlines()[-1]
+    assert "tried nothing" not in repeated.stdout
+
     described(tmp_path, "right")
     passed = onceproof(tmp_path, "battery", "app.toml", "--last-failed")
     assert passed.stdout.splitlines()[-1].startswith("PASSED: nothing was found; 1 of 1 trial tried, 1 plan passed")

@@ -300,7 +300,8 @@ class Sweep:
         self._untried |= {trial.name: why_ended for trial in self._choice}
         scenario = self._context.plan.scenario
         kinds = list(self._kinds.values())
-        limits = [f"the sweep has tried nothing, since {why_ended}"] if why_ended and not self._untried else []
+        has_trials = bool(self._tried or self._untried)
+        limits = [f"the sweep has tried nothing, since {why_ended}"] if why_ended and not has_trials else []
         if is_whole and kinds:
             limits = list(reach.limits(scenario, self._recorded, kinds, self._episodes.outputs_reached))
         ended = SweepEnded(
