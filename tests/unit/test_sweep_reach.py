@@ -29,6 +29,10 @@ def shop():
     return scenario.parse({"name": "a", "about": "b", **tables}, where="app.toml")
 
 
+def swept_outputs(shop, operations=NONE_RECORDED, writes=WRITES, tried=(), untried=()):
+    return reach.swept_outputs(shop, operations, [kind(*writes)], tried=tried, untried=untried)
+
+
 @pytest.mark.parametrize(
     ("untried", "swept"),
     [
@@ -41,22 +45,33 @@ def shop():
     ],
 )
 def test_an_output_is_swept_if_its_server_has_met_the_faults_of_a_load(shop, untried, swept):
-    reasons = dict.fromkeys(untried, "no time")
-    assert reach.swept_outputs(shop, NONE_RECORDED, [kind(*WRITES)], reasons) == {
-        output: SERVERS[output] for output in swept
-    }
+    assert swept_outputs(shop, untried=untried) == {output: SERVERS[output] for output in swept}
+
+
+@pytest.mark.parametrize(
+    ("tried", "is_swept"),
+    [
+        ("1: lose the response to api: POST /pay", True),
+        ("1: lose the response to api: POST /pay #2", False),
+        ("1: kill before api: POST /pay", False),
+        ("1 in a batch: lose the response to api: POST /pay", False),
+    ],
+)
+def test_a_fault_that_a_write_has_met_for_another_sample_needs_no_load(shop, tried, is_swept):
+    swept = swept_outputs(shop, tried=[tried], untried=["2: lose the response to api: POST /pay"])
+    assert ("api" in swept) == is_swept
 
 
 def test_writes_without_trials_keep_their_server_from_being_swept(shop):
     partial = SampleOperations(why_partial="it took long")
-    assert reach.swept_outputs(shop, partial, [kind(*WRITES)], {}) == {}
+    assert swept_outputs(shop, partial) == {}
     with_idle_write = SampleOperations(idle=kind("cache: SET lease*").operations)
-    assert set(reach.swept_outputs(shop, with_idle_write, [kind(*WRITES)], {})) == {"placed", "api"}
+    assert set(swept_outputs(shop, with_idle_write)) == {"placed", "api"}
 
 
 @pytest.mark.parametrize("operation", ["cache: GET seen", "cache: a request of under 32 bytes*", "Produce to other*"])
 def test_an_output_without_a_known_write_is_not_swept(shop, operation):
-    assert reach.swept_outputs(shop, NONE_RECORDED, [kind(operation)], {}) == {}
+    assert swept_outputs(shop, writes=[operation]) == {}
 
 
 def limits(shop, writes=WRITES, **keys):

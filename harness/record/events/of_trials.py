@@ -67,8 +67,9 @@ class CalmEpisodesEnded(FaultEvent):
 class SweepEnded(FaultEvent):
     """The sweep has `tried` these trials. `untried` has the reason for each other one; some were `left_for_time`.
 
-    `limits` says in sentences which operations it could not tell apart. `swept` has the server of each output at whose
-    writes all trials were tried. If it `has_stopped_instances` so that one remains, its run was not without faults.
+    `limits` says in sentences which operations it could not tell apart. `swept` has the server of each output whose
+    writes have all met a kill, a lost response and an error. If it `has_stopped_instances` so that one remains, its run
+    was not without faults.
     """
 
     kind: ClassVar = "sweep-ended"

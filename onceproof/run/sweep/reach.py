@@ -1,10 +1,11 @@
 """What a sweep has reached, and what it could not tell apart."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from onceproof.harness.episodes import words
 from onceproof.harness.model.applications.dependencies import DATABASE
 from onceproof.harness.model.plans import trials
+from onceproof.harness.model.plans.trials import Strike
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.run.episodes.recording import SampleOperations
 from onceproof.run.sweep.kinds import SampleKind
@@ -35,19 +36,32 @@ def limits(
 
 
 def swept_outputs(
-    scenario: Scenario, recorded: SampleOperations, kinds: Sequence[SampleKind], untried: Mapping[str, str]
+    scenario: Scenario,
+    recorded: SampleOperations,
+    kinds: Sequence[SampleKind],
+    *,
+    tried: Iterable[str],
+    untried: Iterable[str],
 ) -> dict[str, str]:
-    """Return the server of each output whose writes have all met a kill, a lost response and an error."""
+    """Return the server of each output whose writes have all met a kill, a lost response and an error.
+
+    A plan under load does not choose its sample either, so it is enough that a write has met them for one sample.
+    """
     if recorded.why_partial:
         return {}
-    single = (trial for trial in map(trials.parse, untried) if len(trial.strikes) == 1 and not trial.in_batch)
-    open_targets = {trial.strikes[0].target for trial in single if trial.strikes[0].kind in _AS_UNDER_LOAD}
+    open_targets = {strike.target for strike in _as_under_load(untried) - _as_under_load(tried)}
     writes = (write for kind in kinds for write in kind.writes)
     doubtful = {
         write.server or _KAFKA for write in writes if write.operation.is_coarse or target_of(write) in open_targets
     }
     doubtful |= {idle.server or _KAFKA for idle in recorded.idle if idle.operation.is_write}
     return {output: server for output, server in _servers(scenario, kinds).items() if server not in doubtful}
+
+
+def _as_under_load(names: Iterable[str]) -> set[Strike]:
+    """Return the faults of those trials that a plan under load could happen to repeat."""
+    single = (trial for trial in map(trials.parse, names) if len(trial.strikes) == 1 and not trial.in_batch)
+    return {trial.strikes[0] for trial in single if trial.strikes[0].kind in _AS_UNDER_LOAD}
 
 
 def _servers(scenario: Scenario, kinds: Sequence[SampleKind]) -> dict[str, str]:

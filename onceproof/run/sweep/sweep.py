@@ -302,15 +302,17 @@ class Sweep:
         kinds = list(self._kinds.values())
         has_trials = bool(self._tried or self._untried)
         limits = [f"the sweep has tried nothing, since {why_ended}"] if why_ended and not has_trials else []
+        swept: dict[str, str] = {}
         if is_whole and kinds:
             limits = list(reach.limits(scenario, self._recorded, kinds, self._episodes.outputs_reached))
+            swept = reach.swept_outputs(scenario, self._recorded, kinds, tried=self._tried, untried=self._untried)
         ended = SweepEnded(
             fault=fault,
             tried=self._tried,
             untried=self._untried,
             left_for_time=self._left_for_time,
             limits=limits,
-            swept=reach.swept_outputs(scenario, self._recorded, kinds, self._untried) if is_whole else {},
+            swept=swept,
             has_stopped_instances=self._tools.crew.has_stopped_spares,
         )
         self._context.note(ended)
