@@ -53,6 +53,25 @@ def repeated_writes(event: TrialEnded) -> list[str]:
     return [target for target in usual if reached[target] > usual[target] and _OFFSET_COMMIT not in target]
 
 
+def stale_reads(event: TrialEnded) -> list[tuple[str, str]]:
+    """Return each read before the fault with the first later operation that changes the same table, key or route."""
+    since = event.hits[0]
+    held = next((other for other in event.operations if other.action), None)
+    later = [other for other in event.operations if (other.at > since or other is held) and other.is_change]
+    pairs = []
+    for read in (other for other in event.operations if other.at < since and not other.is_change):
+        change = next((other for other in later if other.server == read.server and _share_data(read, other)), None)
+        if change is not None:
+            pairs.append((target_of(read), target_of(change)))
+    return pairs
+
+
+def _share_data(one: SeenOperation, other: SeenOperation) -> bool:
+    """A label ends with the tables, the key or the route of its operation."""
+    names = [set(operation.label.rpartition(" ")[2].split("+")) for operation in (one, other)]
+    return not names[0].isdisjoint(names[1])
+
+
 def _reached(event: TrialEnded) -> Counter[str]:
     return Counter(map(target_of, _lasting(event.operations)))
 
@@ -67,6 +86,8 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
     telling = [other for other in earlier if _OFFSET_COMMIT not in other.label] or earlier
     if not rarer_writes(event):  # then the write that has come twice matters, and none of another thread
         telling = [other for other in telling if target_of(other) in repeated_writes(event)] or telling
+    if strike.kind == "overlap":
+        telling = [other for other in event.operations if other.at < at and other.server and not other.is_change]
     after = f" after `{target_of(telling[-1])}`" if telling else ""
     own = f"`{strike.target}`"
     return {
@@ -77,6 +98,7 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
         "refuse": f"{own} got an error{after}",
         "terminate": f"it got SIGTERM while {own} kept failing{after}",
         "take-over": f"a second instance took over{after}, while {own} waited",
+        "overlap": f"another episode ran{after}, while {own} waited",
     }[strike.kind]
 
 
@@ -86,6 +108,10 @@ def _killed_at(event: TrialEnded, hit_at: float) -> float:
 
 def _sequel(event: TrialEnded) -> Iterator[str]:
     last = trials.parse(event.trial).strikes[len(event.hits) - 1]
+    if last.kind == "overlap" and (stale := stale_reads(event)):
+        read, change = stale[-1]
+        yield f"So `{change}` followed a `{read}` that was out of date."
+        return
     since = _killed_at(event, event.hits[-1]) if last.kind.startswith("kill") else event.hits[-1]
     earlier = [other for other in event.operations if other.at < since and other.action in _REACHING]
     lacking = lacking_writes(event)

@@ -11,7 +11,7 @@ _SOME_INSTANCE = "an instance"
 _CALLER = "the caller"
 _FATES = {
     "withhold": "never delivered",
-    "hold": "delivered only when the paused instance goes on",
+    "hold": "held, and delivered later",
     "close": "lost on its way; the connection is closed",
     "answer": "an error; it has no effect",
     "drop-response": "delivered, but the response is lost",

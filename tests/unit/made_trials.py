@@ -39,6 +39,7 @@ def _seen(other):
         label=other.operation.label,
         is_write=other.operation.is_write,
         action=other.action or "",
+        is_uncommitted=other.operation.is_uncommitted,
     )
 
 

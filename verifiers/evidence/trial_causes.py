@@ -38,12 +38,18 @@ OVERLAP = Cause(
     advice="Let the write itself decide whether it is the first, by a unique key, a conditional update or an "
     "idempotency key. A check before the write does not stop a paused instance.",
 )
+LOST_UPDATE = Cause(
+    name="lost-update",
+    says="In a trial, other episodes changed a shared total between one episode's read of it and its write.",
+    advice="Let the server compute the new value, as in `SET stock = stock - 1` or `INCRBY`. Or write only if a "
+    "version is still the one that was read, and retry otherwise. Or lock the row with the read, as in `FOR UPDATE`.",
+)
 OTHER = Cause(
     name="damaged-in-trial",
     says="An episode of a trial differs, and its writes show no simple mistake.",
     advice="Compare the operations after the fault with those before it. The report draws both.",
 )
-CAUSES = (GAP, NOT_RETRIED, REPEATED, OVERLAP, OTHER)
+CAUSES = (GAP, NOT_RETRIED, REPEATED, OVERLAP, LOST_UPDATE, OTHER)
 
 
 class Trials:
@@ -72,7 +78,9 @@ def cause_of(event: TrialEnded, difference: Difference | SharedDifference) -> Ca
     else:
         is_surplus = difference.is_repeat or difference.cls == "duplicate"
     cause = OTHER
-    if "take-over" in kinds:
+    if "overlap" in kinds:
+        cause = LOST_UPDATE if isinstance(difference, SharedDifference) and trial_words.stale_reads(event) else OTHER
+    elif "take-over" in kinds:
         cause = OVERLAP if is_surplus else OTHER
     elif is_surplus:
         cause = REPEATED if difference.is_repeat or trial_words.repeated_writes(event) else OTHER

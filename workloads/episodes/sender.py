@@ -113,18 +113,18 @@ class Sender:
         """How many episodes have steps left."""
         return len(self._open)
 
-    def begin(self, copy: Copy, order: Sequence[int] | None = None) -> list[int]:
+    def begin(self, copy: Copy, order: Sequence[int] | None = None, home: int | None = None) -> list[int]:
         """Add an episode, perhaps with its steps in another `order`. Return a list that gets their statuses, or 0.
 
-        A key may have no token for some partition, and each change of partition costs a commit interval. So the next
-        partitions are tried too.
+        Its records go to the partition `home`, or else to a drawn one. A key may have no token for some partition, and
+        each change of partition costs a commit interval. So the next partitions are tried too.
         """
         order = order or range(copy.length)
         statuses: list[int] = []
         tried = []
         for shift in range(_PARTITIONS_TRIED):
             variants: dict[int, int] = {}
-            places = list(self._place_steps(copy, order, variants, shift))
+            places = list(self._place_steps(copy, order, variants, home, shift))
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
             if self._responses is not None:
                 session.responses = self._responses
@@ -181,10 +181,12 @@ class Sender:
             copy.length = len(copy.numbers)
             self._finished(copy)
 
-    def _place_steps(self, copy: Copy, order: Sequence[int], variants: dict[int, int], shift: int) -> Iterator[Place]:
+    def _place_steps(
+        self, copy: Copy, order: Sequence[int], variants: dict[int, int], home: int | None, shift: int
+    ) -> Iterator[Place]:
         """Yield the partition of each step, and note in `variants` the tokens that make its key hash there."""
         dice = random.Random(copy.episode)
-        home = dice.getrandbits(30) + shift
+        home = (dice.getrandbits(30) if home is None else home) + shift
         for step, slots in ((self._steps[index], self._key_slots[index]) for index in order):
             if step.call is not None:
                 yield step.source, 0

@@ -13,7 +13,9 @@ from typing import Literal, NamedTuple, cast
 
 from onceproof.harness.model.applications.dependencies import DATABASE
 
-Kind = Literal["kill-before", "kill-after", "lose-response", "lose-request", "refuse", "terminate", "take-over"]
+Kind = Literal[
+    "kill-before", "kill-after", "lose-response", "lose-request", "refuse", "terminate", "take-over", "overlap"
+]
 _WORDS: Mapping[Kind, str] = {
     "kill-before": "kill before",
     "kill-after": "kill after",
@@ -22,6 +24,7 @@ _WORDS: Mapping[Kind, str] = {
     "refuse": "refuse",
     "terminate": "SIGTERM while refusing",
     "take-over": "take over before",
+    "overlap": "overlap before",
 }
 STOPPING: tuple[Kind, ...] = ("kill-before", "kill-after", "terminate", "take-over")
 _IN_BATCH = " in a batch"
@@ -55,6 +58,11 @@ class Trial(NamedTuple):
         """The text that `parse` takes."""
         return f"{self.step + 1}{_IN_BATCH * self.in_batch}: {'; '.join(strike.name for strike in self.strikes)}"
 
+    @property
+    def overlaps(self) -> bool:
+        """Whether its step waits at an operation, while that of other episodes runs."""
+        return any(strike.kind == "overlap" for strike in self.strikes)
+
 
 def target(server: str, label: str) -> str:
     """Return an operation as a person reads it. Kafka and the run's own database need no name."""
@@ -72,4 +80,7 @@ def parse(name: str) -> Trial:
         )
     kinds = {words: kind for kind, words in _WORDS.items()}
     strikes = (Strike(kinds[part[1]], part[2], int(part[3] or 1)) for part in cast("list[re.Match[str]]", parts))
-    return Trial(int(trial[1]) - 1, tuple(strikes), in_batch=bool(trial[2]))
+    parsed = Trial(int(trial[1]) - 1, tuple(strikes), in_batch=bool(trial[2]))
+    if parsed.overlaps and (parsed.in_batch or len(parsed.strikes) > 1):
+        raise ValueError('allowed: "overlap before" only as the single fault of a trial that is not in a batch')
+    return parsed

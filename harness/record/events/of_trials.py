@@ -11,6 +11,7 @@ class SeenOperation(BaseModel):
     """An operation of a `worker`, which is null if that is not known. `server` is empty for Kafka and for the caller.
 
     `action` is what a fault has done with it, in the words of the request proxy. It is empty if it has passed.
+    It `is_uncommitted` if it changes data within a transaction.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
@@ -20,6 +21,12 @@ class SeenOperation(BaseModel):
     label: str
     is_write: bool
     action: str = ""
+    is_uncommitted: bool = False
+
+    @property
+    def is_change(self) -> bool:
+        """Whether it changes data, at once or with a later commit."""
+        return self.is_write or self.is_uncommitted
 
 
 class Moment(BaseModel):

@@ -118,10 +118,17 @@ class Rig:
         self.begin(renaming, copies)({})
 
     def begin(
-        self, renaming: Renaming, copies: Sequence[Copy], orders: Mapping[int, Sequence[int]] | None = None
+        self,
+        renaming: Renaming,
+        copies: Sequence[Copy],
+        orders: Mapping[int, Sequence[int]] | None = None,
+        homes: Mapping[int, int | None] | None = None,
     ) -> Callable[[Limits], None]:
-        """Return what sends episodes as `send` does, but only up to some steps. Some may have `orders` of their own."""
-        return partial(self._send, renaming, copies, self._new_sender(renaming, copies, orders=orders))
+        """Return what sends episodes as `send` does, but only up to some steps.
+
+        Some may have `orders` of their own, and `homes`, which are the partitions for their records.
+        """
+        return partial(self._send, renaming, copies, self._new_sender(renaming, copies, orders=orders, homes=homes))
 
     def send_alone(self, step: Step, index: int, first_id: int) -> None:
         """Send a sample as it is, as the step `index` of the samples. It may refer to the earlier ones."""
@@ -151,6 +158,7 @@ class Rig:
         first_step: int = 0,
         responses: dict[tuple[str, int], Any] | None = None,
         orders: Mapping[int, Sequence[int]] | None = None,
+        homes: Mapping[int, int | None] | None = None,
     ) -> Sender:
         """Return a sender that has begun these episodes, with the timestamps of the steps from `first_step` on."""
         script = Script(renaming, self._sources)
@@ -173,7 +181,8 @@ class Rig:
             responses=responses,
         )
         for copy in copies:
-            self.statuses[copy.episode] = sender.begin(copy, (orders or {}).get(copy.episode))
+            order = (orders or {}).get(copy.episode)
+            self.statuses[copy.episode] = sender.begin(copy, order, (homes or {}).get(copy.episode))
             self.variants[copy.episode] = sender.latest_variants
         self._sender = sender
         return sender

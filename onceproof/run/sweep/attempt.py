@@ -27,12 +27,14 @@ _ACTIONS: Mapping[Kind, Action] = {
     "refuse": "answer",
     "terminate": "answer",
     "take-over": "hold",
+    "overlap": "hold",
 }
 _EVERY_S = 0.005
 _GRACE_S = 2.0  # between SIGTERM and SIGKILL
 _BLOCKED_S = 1.0  # without an operation, after which a successor is done, or waits for a lock
 _GAP_MAX_S = 1.5
 _TIMER_MARGIN_S = 0.5
+_NOT_SENT = "the program did not send that operation this time"
 
 
 class DiffersWithoutFault(Exception):
@@ -56,13 +58,15 @@ class Tools:
 class Attempt:
     """A trial at a kind of sample. `operations` are those of its step, and `is_as_killed` is as in its event."""
 
+    _needs_spares = False
+
     def __init__(self, tools: Tools, kind: SampleKind, trial: Trial) -> None:
         self._tools = tools
         self._kind = kind
         self._trial = trial
         self._traps = [self._new_trap(strike) for strike in trial.strikes]
         self._pause_s = min(_GAP_MAX_S, 2 * GLANCE_S + _longest_pause_s(kind.operations))
-        self.sending: Sending = tools.bench.begin(trial.step, BATCH_EPISODES if trial.in_batch else 1)
+        self.sending = self._begin()
         self.operations: list[Recorded] = []
         self.is_as_killed = False
         self._at_kill: Sequence[Effect] | None = None
@@ -72,11 +76,17 @@ class Attempt:
         """The first hit of each trap that has had one."""
         return [trap.hits[0] for trap in self._traps if trap.hits]
 
+    @property
+    def missed(self) -> str:
+        """Why the trial does not count; empty if it does."""
+        return _NOT_SENT if len(self.hits) < len(self._trial.strikes) else ""
+
     def execute(self) -> None:
         """Raise DiffersWithoutFault, DeadlineError if the program does not go on, and WorkloadError if it fails."""
         bench = self._tools.bench
         step = self._trial.step
-        if not bench.advance(self.sending, 0, step):
+        self._adjust_crew()
+        if not self._advance(0, step):
             self.finish()
             raise DiffersWithoutFault
         stops = self._trial.in_batch or any(strike.kind in STOPPING for strike in self._trial.strikes)
@@ -92,13 +102,30 @@ class Attempt:
         finally:
             self._take_operations()
         length = self.sending.copies[0].length
-        bench.advance(self.sending, step + 1, length)
+        self._advance(step + 1, length)
         if bench.push_through():
             bench.await_effects(self.sending, length, lambda: GLANCE_S, needs_commits=False)
 
     def finish(self) -> None:
         """Send the steps that are left, since the totals need whole episodes."""
         self.sending.send(self._tools.bench.standard.steps)
+
+    def _begin(self) -> Sending:
+        return self._tools.bench.begin(self._trial.step, BATCH_EPISODES if self._trial.in_batch else 1)
+
+    def _advance(self, first: int, last: int) -> bool:
+        return self._tools.bench.advance(self.sending, first, last)
+
+    def _adjust_crew(self) -> None:
+        """The rebalance comes while nothing is uncommitted, so that it repeats no input."""
+        tools = self._tools
+        if self._needs_spares == bool(tools.crew.helping):
+            return
+        tools.bench.await_commits()
+        if self._needs_spares:
+            tools.crew.start_helpers()
+        else:
+            tools.crew.stop_helpers(tools.patience_s)
 
     def _new_trap(self, strike: Strike) -> Trap:
         usual = (recorded for recorded in self._kind.operations if target_of(recorded) == strike.target)

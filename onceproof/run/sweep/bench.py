@@ -5,7 +5,7 @@ While a trap is set, only the operations and the lag are watched. A look may cal
 
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from itertools import count
 
@@ -20,20 +20,36 @@ from onceproof.harness.episodes.standard import Standard
 from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.episodes.rig import Look
 from onceproof.run.sweep.operations import Operations
+from onceproof.workloads.episodes.sender import Limits
 
 GLANCE_S = 0.04
 _EVERY_S = 0.02
 _LOOK_EVERY_S = 0.1
 _BACK_OFF_MAX_S = 30.0  # after which an input without its effects and without a commit may have been skipped
 _PUSHES_MAX = 5
+_PARTITIONS_APART = (0, 1, -1)
 
 
 @dataclass(frozen=True)
 class Sending:
-    """Episodes that have begun. `send` sends their steps up to a number."""
+    """Episodes that have begun. `send_within` sends their steps as far as the `limits` go, also if these rise."""
 
     copies: Sequence[Copy]
-    send: Callable[[int], None]
+    send_within: Callable[[Limits], None]
+    limits: dict[int, int] = field(default_factory=dict)
+
+    def allow(self, steps: int) -> None:
+        """Let these episodes have so many steps."""
+        self.limits.update((copy.episode, steps) for copy in self.copies)
+
+    def send(self, steps: int) -> None:
+        """Send their steps up to a number."""
+        self.allow(steps)
+        self.send_within(self.limits)
+
+    def singly(self) -> list["Sending"]:
+        """Return each episode by itself."""
+        return [replace(self, copies=[copy]) for copy in self.copies]
 
 
 class Bench:
@@ -73,10 +89,23 @@ class Bench:
 
     def begin(self, step: int, episodes: int = 1) -> Sending:
         """Begin episodes that end with a step if they may, so that no later one hides what has become of it."""
+        return self._begin(step, [None] * episodes)
+
+    def begin_apart(self, step: int) -> Sending:
+        """Begin episodes so that two instances each get one, whether they share the partitions by range or in turn."""
+        return self._begin(step, _PARTITIONS_APART)
+
+    def _begin(self, step: int, homes: Sequence[int | None]) -> Sending:
         length = step + 1 if self.standard.allows_short_episodes else self.standard.steps
-        copies = [self.new_copy(length) for _ in range(episodes)]
-        send = self.rig.begin(self._episodes.renaming, copies)
-        return Sending(copies, lambda steps: send({copy.episode: steps for copy in copies}))
+        copies = [self.new_copy(length) for _ in homes]
+        episodes = [copy.episode for copy in copies]
+        send = self.rig.begin(self._episodes.renaming, copies, homes=dict(zip(episodes, homes, strict=True)))
+        return Sending(copies, send, dict.fromkeys(episodes, 0))
+
+    def advance_singly(self, sending: Sending, first: int, last: int) -> bool:
+        """Do as `advance` does, but with one episode after the other."""
+        have_effects = [self.advance(single, first, last) for single in sending.singly()]
+        return all(have_effects)
 
     def advance(self, sending: Sending, first: int, last: int) -> bool:
         """Send the steps after the first ones up to a number, and return whether the episodes then have their effects.

@@ -23,6 +23,7 @@ _RANKS: dict[Kind, int] = {
     "lose-response": 1,
     "refuse": 2,
     "take-over": 4,
+    "overlap": 4,
     "lose-request": 6,
     "terminate": 7,
 }
@@ -92,6 +93,16 @@ class Choice:
         if kind.writes:
             add("kill-after", kind.writes[-1])
         self.know(kind)
+
+    def add_overlaps(self, kind: SampleKind) -> None:
+        """Add an overlap at the first change that follows each read on its server, so that the read is then stale."""
+        has_read: set[str] = set()
+        for recorded, nth in zip(kind.operations, _occurrences(kind.operations), strict=True):
+            if not (recorded.operation.is_write or recorded.operation.is_uncommitted):
+                has_read.add(recorded.server)
+            elif recorded.server and recorded.server in has_read:
+                has_read.remove(recorded.server)
+                self.add(Trial(kind.step, (Strike("overlap", target_of(recorded), nth),)), _RANKS["overlap"])
 
     def know(self, kind: SampleKind) -> None:
         """Take the kills at the usual writes of a kind for tried."""

@@ -1,10 +1,11 @@
-"""The instances during a sweep. Only the first of each program runs, so that no rebalance blurs a trial.
+"""The instances during a sweep. Mostly only the first of each program runs, so that no rebalance blurs a trial.
 
 A killed instance is then its own successor, and whatever it does at its start comes before the redelivery.
 """
 
 import time
 from collections.abc import Callable, Sequence
+from itertools import chain
 
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.context import recovery
@@ -20,7 +21,10 @@ _SILENT_START_S = 15.0  # for a program that gives no sign of life
 
 
 class Crew:
-    """Those of a run. `moments` gets what is done to them. `start_s` is the longest that one has taken to be back."""
+    """Those of a run. `moments` gets what is done to them. `start_s` is the longest that one has taken to be back.
+
+    `helping` are the further instances that run for an overlap.
+    """
 
     def __init__(self, context: FaultContext, operations: Operations, check: Callable[[], None]) -> None:
         assert isinstance(context.workers, Instances)
@@ -36,6 +40,7 @@ class Crew:
         self._assigned_at: dict[int, float] = {}
         self._spare: list[int] = []
         self.running = [worker for stage in self._pipeline.stages for worker in self._needed(stage)]
+        self.helping: list[int] = []
         self.moments: list[Moment] = []
         self.start_s = 1.0
         context.history.listen(self._on_event)
@@ -43,7 +48,32 @@ class Crew:
     def stop_spares(self, deadline_s: Callable[[], float]) -> None:
         """Stop all other instances, and wait until the first ones have their partitions. Raises DeadlineError."""
         self._spare = [worker for worker in self._incarnations.workers if worker not in self.running]
-        self.stop(self._spare)
+        self._stop_and_hand_over(self._spare, deadline_s)
+
+    def start_helpers(self) -> None:
+        """Start a second instance of each program that may have one. It is not awaited if it gets no partition."""
+        spares = (self._spares_of(stage)[:1] for stage in self._pipeline.stages)
+        self.helping = list(chain.from_iterable(spares))
+        self.start(self.helping)
+        deadline = time.monotonic() + 2 * self.start_s + _SILENT_START_S
+
+        def remaining() -> str:
+            is_over = all(map(self.is_back, self.helping)) or time.monotonic() > deadline
+            return "" if is_over else "it is starting"
+
+        deadline_s = 2 * (deadline - time.monotonic())
+        until_none("a second instance", remaining, deadline_s=deadline_s, every_s=_EVERY_S, abort=self._check)
+
+    def stop_helpers(self, deadline_s: Callable[[], float]) -> None:
+        """End `start_helpers`. Raises DeadlineError."""
+        self._stop_and_hand_over(self.helping, deadline_s)
+        self.helping = []
+
+    def _spares_of(self, stage: Stage) -> list[int]:
+        return [worker for worker in self._incarnations.of_stage(stage) if worker not in self.running]
+
+    def _stop_and_hand_over(self, workers: Sequence[int], deadline_s: Callable[[], float]) -> None:
+        self.stop(workers)
 
         def remaining() -> str:
             return ", ".join(stage.name or "its input" for stage in self._pipeline.stages if self._is_unassigned(stage))

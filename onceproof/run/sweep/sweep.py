@@ -30,6 +30,7 @@ from onceproof.run.sweep.choice import Choice
 from onceproof.run.sweep.crew import Crew
 from onceproof.run.sweep.kinds import SampleKind, kinds_of, single_kind
 from onceproof.run.sweep.operations import Operations, target_of
+from onceproof.run.sweep.overlap import Overlap
 
 _MARGIN_S = 30.0
 _RECORDING_S = 90.0
@@ -38,7 +39,6 @@ _USUAL_COMMIT_S = 5.0  # auto.commit.interval.ms
 _SLOW_TRIAL_S = 5.0
 _OPERATIONS_MAX = 200  # of one trial in the history
 _OUT_OF_TIME = "the time budget was used up"
-_NOT_SENT = "the program did not send that operation this time"
 _AnyDifference = Difference | SharedDifference
 
 
@@ -133,6 +133,8 @@ class Sweep:
             return self._choose(named, may_replace=not only)
         for kind in sorted(self._kinds.values(), key=lambda kind: -len(kind.writes)):
             self._add_single_faults(kind)
+        for kind in self._kinds.values():  # after all others of their rank, so that a second instance starts once
+            self._add_overlaps(kind)
         if busiest := max(self._batched_kinds(), key=lambda kind: len(kind.writes), default=None):
             calm = Attempt(self._tools, busiest, Trial(busiest.step, (), in_batch=True))
             calm.execute()
@@ -171,12 +173,24 @@ class Sweep:
             self._choice.know(kind)
             if may_replace and trial.strikes[0].target not in map(target_of, kind.operations):
                 self._add_single_faults(kind)
+                self._add_overlaps(kind)
             else:
                 self._choice.add(trial)
         return ""
 
     def _add_single_faults(self, kind: SampleKind) -> None:
         self._choice.add_single_faults(kind, can_take_over=list(map(self._can_take_over, kind.operations)))
+
+    def _add_overlaps(self, kind: SampleKind) -> None:
+        """Episodes can only meet in what they share. Kafka keeps the records of one key or one partition in order."""
+        renaming = self._episodes.renaming
+        sample = renaming.steps[kind.step]
+        if sample.call is None:
+            has_fixed_key = sample.record["key"] is not None and not renaming.key_slots(sample)
+            if has_fixed_key or self._episodes.partitions == 1:
+                return
+        if self._tools.bench.standard.may_move_shared([kind.step]):
+            self._choice.add_overlaps(kind)
 
     def _batched_kinds(self) -> Iterator[SampleKind]:
         return (kind for kind in self._kinds.values() if kind.writes and not self._tools.bench.is_call(kind.step))
@@ -210,7 +224,7 @@ class Sweep:
     def _attempt(self, trial: Trial) -> tuple[Attempt, TrialEnded]:
         """A trial after which the program fails or hangs is recorded too."""
         began = time.monotonic()
-        attempt = Attempt(self._tools, self._kinds[trial.step], trial)
+        attempt = (Overlap if trial.overlaps else Attempt)(self._tools, self._kinds[trial.step], trial)
         totals: list[str] = []
         try:
             attempt.execute()
@@ -239,7 +253,7 @@ class Sweep:
             operations=list(map(_seen, attempt.operations[:_OPERATIONS_MAX])),
             hits=[hit.at for hit in attempt.hits],
             moments=self._tools.crew.moments.copy(),
-            missed=_NOT_SENT if len(attempt.hits) < len(trial.strikes) else "",
+            missed=attempt.missed,
             totals=totals,
             differs=differs,
             is_as_killed=attempt.is_as_killed,
@@ -262,7 +276,7 @@ class Sweep:
         repeats = 2 if self._trial_s > _SLOW_TRIAL_S + self._tools.quiet_s else 3
         calm_needed = recurrence.calm_episodes_needed(repeats)
         if not any(map(_is_sure, differences)):  # later episodes may pass it
-            self._send_calm(calm_needed)
+            self._send_calm(trial, calm_needed)
         if not (sure := list(filter(_is_sure, self._differences_of(ended)))):
             return False
         self._say(f"it has {words.example(sure[0])}")
@@ -271,7 +285,7 @@ class Sweep:
             for number in range(1, repeats + 1):
                 _, repeat = self._attempt(trial)
                 self._say(f"repeat {number} of {repeats}: {_in_words(repeat)}")
-            self._send_calm(calm_needed, at_least=2 * self._episodes.partitions)
+            self._send_calm(trial, calm_needed, at_least=2 * self._episodes.partitions)
         self._episodes.last_wait.rest(stops_early=True, reads_outputs=self._episodes.promises.may_compensate)
         self._tools.bench.conclude()
         return any(map(_is_sure, self._tools.bench.outcome.differences))
@@ -283,12 +297,16 @@ class Sweep:
             self._attempt(twin)
         self._tools.bench.conclude()
 
-    def _send_calm(self, needed: int, at_least: int = 0) -> None:
-        """Send whole episodes side by side, so that the run has had so many without a fault."""
+    def _send_calm(self, trial: Trial, needed: int, at_least: int = 0) -> None:
+        """Send whole episodes, so that the run has had so many without the fault of a trial.
+
+        They go side by side, unless just that is its fault.
+        """
         bench = self._tools.bench
         steps = bench.standard.steps
         sending = bench.begin(steps - 1, max(needed - self._calm, at_least, 1))
-        bench.advance(sending, 0, steps)
+        advance = bench.advance_singly if trial.overlaps else bench.advance
+        advance(sending, 0, steps)
         self._conclude_calm([copy.episode for copy in sending.copies])
 
     def _conclude_calm(self, episodes: Sequence[int]) -> None:
@@ -344,4 +362,5 @@ def _seen(recorded: Recorded) -> SeenOperation:
         label=recorded.operation.label,
         is_write=recorded.operation.is_write,
         action=recorded.action or "",
+        is_uncommitted=recorded.operation.is_uncommitted,
     )
