@@ -96,10 +96,16 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
         "lose-response": f"{own} reached its server, and the response was lost",
         "lose-request": f"{own} was lost on its way{after}",
         "refuse": f"{own} got an error{after}",
+        "keep-refusing": f"{own} failed {_times_refused(event)}{after}",
         "terminate": f"it got SIGTERM while {own} kept failing{after}",
         "take-over": f"a second instance took over{after}, while {own} waited",
         "overlap": f"another episode ran{after}, while {own} waited",
     }[strike.kind]
+
+
+def _times_refused(event: TrialEnded) -> str:
+    times = sum(bool(operation.action) for operation in event.operations)
+    return "once" if times == 1 else f"{times} times"
 
 
 def _killed_at(event: TrialEnded, hit_at: float) -> float:

@@ -176,6 +176,17 @@ def test_no_burst_of_ten_keys_waits_for_a_commit():
     assert (len(finished), set(topic.partitions)) == (200, {0, 1, 2, 3})
 
 
+def test_an_episode_stays_in_its_home_if_one_of_its_keys_does_not_hash_there():
+    topic = Topic("in")
+    steps = [Step(source="in", record={"key": str(key), "value": "v"}) for key in range(10)]
+    script = Script(Renaming(steps, [("in", "key")], FIRST), [topic.source])
+    sender = Sender(script, {"in": topic}, committed=lambda _: 0, finished=lambda _: None, timestamp_ms=1)
+    for episode in range(200):
+        sender.begin(Copy(episode=episode, length=10, mode="burst"), home=-1)
+    sender.advance(patience_s=0)
+    assert 0.98 < topic.partitions.count(3) / len(topic.partitions) < 1
+
+
 @pytest.mark.parametrize(("lag", "is_awaited"), [(1, False), (2, True)])
 def test_a_lag_of_one_that_stays_is_not_waited_for(monkeypatch, lag, is_awaited):
     profile = ClientProfile()

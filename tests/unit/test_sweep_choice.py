@@ -32,6 +32,7 @@ def test_each_write_meets_each_fault_and_each_other_operation_fails_once():
     assert set(names(single_faults(ORDER))) == {
         *(f"1: {fault} {write}" for fault in faults for write in ("COMMIT of orders", "Produce to placed")),
         "1: kill after Produce to placed",
+        "1: keep refusing COMMIT of orders",
         "1: take over before INSERT INTO orders",
         "1: take over before Produce to placed",
         "1: refuse SELECT FROM stock",
@@ -46,6 +47,31 @@ def test_a_variant_gets_only_the_faults_that_make_a_write_come_twice():
         "2: kill before Produce to placed",
         "2: lose the response to COMMIT of orders",
     ]
+
+
+def test_only_the_first_write_to_each_server_keeps_failing():
+    choice = single_faults(PAYMENT, kind("UPDATE stock*", "cache: SET seen*", "api: POST /refund*", step=1))
+    assert having("keep refusing", choice) == [
+        "1: keep refusing api: POST /pay",
+        "1: keep refusing UPDATE orders",
+        "2: keep refusing cache: SET seen",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("operations", "held"),
+    [
+        (["UPDATE stock*", "SELECT FROM stock", "Produce to placed*"], []),
+        (["SELECT FROM stock", "INSERT INTO inbox~", "UPDATE stock~", "COMMIT of inbox+stock*"], ["INSERT INTO inbox"]),
+        (["INSERT INTO inbox~", "SELECT FROM stock", "UPDATE stock~", "COMMIT of inbox+stock*"], ["UPDATE stock"]),
+        (["cache: GET total", "UPDATE orders*", "cache: SET total*"], ["cache: SET total"]),
+        (["UPDATE stock*", "SELECT FROM stock", "SELECT FROM prices", "UPDATE stock*"], ["UPDATE stock #2"]),
+    ],
+)
+def test_an_overlap_holds_the_first_change_after_each_read_of_its_server(operations, held):
+    choice = Choice()
+    choice.add_overlaps(kind(*operations))
+    assert names(choice) == [f"1: overlap before {target}" for target in held]
 
 
 def test_the_kills_of_all_samples_come_first():

@@ -36,6 +36,21 @@ def test_the_cause_of_a_trial(trial, operations, difference, cause):
     assert trial_causes.cause_of(event, difference).name == cause
 
 
+@pytest.mark.parametrize(
+    ("read", "difference", "cause"),
+    [
+        ("SELECT FROM stock", STOCK, "lost-update"),
+        ("SELECT FROM prices+stock", STOCK, "lost-update"),
+        ("SELECT FROM prices", STOCK, "damaged-in-trial"),
+        ("cache: GET stock", STOCK, "damaged-in-trial"),
+        ("SELECT FROM stock", LOST, "damaged-in-trial"),
+    ],
+)
+def test_a_lost_update_needs_a_wrong_total_and_a_read_of_what_was_written(read, difference, cause):
+    event = trial_ended("1: overlap before UPDATE stock", read, "UPDATE stock* -> hold", read, "UPDATE stock*")
+    assert trial_causes.cause_of(event, difference).name == cause
+
+
 def test_an_exact_repeat_needs_no_recorded_write():
     event = trial_ended(f"1: kill before {COMMIT}", f"{COMMIT}* -> withhold", f"{COMMIT}*", usual=[COMMIT])
     assert trial_causes.cause_of(event, REPEAT).name == "write-not-idempotent"

@@ -60,6 +60,12 @@ def test_a_bad_name_is_refused_with_an_example(name):
     assert len(str(refused.value)) < 200
 
 
+@pytest.mark.parametrize("name", ["1 in a batch: overlap before UPDATE a", "1: refuse A; overlap before UPDATE a"])
+def test_an_overlap_has_no_other_fault(name):
+    with pytest.raises(ValueError, match="only as the single fault"):
+        trials.parse(name)
+
+
 @pytest.mark.parametrize(("server", "target"), [("", "GET a"), ("database", "GET a"), ("cache", "cache: GET a")])
 def test_only_a_declared_server_is_named(server, target):
     assert trials.target(server, "GET a") == target

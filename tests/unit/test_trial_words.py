@@ -19,6 +19,8 @@ USUAL = [COMMIT, PAY, "OffsetCommit of orders"]
         ("lose the response to", "drop-response", f"`{PAY}` reached its server, and the response was lost"),
         ("lose the request", "close", f"`{PAY}` was lost on its way after `{COMMIT}`"),
         ("refuse", "answer", f"`{PAY}` got an error after `{COMMIT}`"),
+        ("keep refusing", "answer", f"`{PAY}` failed once after `{COMMIT}`"),
+        ("overlap before", "hold", f"another episode ran after `SELECT FROM stock`, while `{PAY}` waited"),
         ("SIGTERM while refusing", "answer", f"it got SIGTERM while `{PAY}` kept failing after `{COMMIT}`"),
         ("take over before", "hold", f"a second instance took over after `{COMMIT}`, while `{PAY}` waited"),
     ],
@@ -26,6 +28,13 @@ USUAL = [COMMIT, PAY, "OffsetCommit of orders"]
 def test_a_headline_has_the_sample_the_fault_and_the_writes_around_it(fault, action, says):
     event = trial_ended(f"1: {fault} {PAY}", f"{COMMIT}*", "SELECT FROM stock", f"{PAY}* -> {action}")
     assert trial_words.headline(event) == f"`OrderPlaced`: {says}"
+
+
+def test_an_overlap_names_the_write_that_rests_on_a_stale_read():
+    of_first = ["SELECT FROM stock", "INSERT INTO inbox~ -> hold"]
+    later = ["SELECT FROM stock", "UPDATE stock~", "COMMIT of stock*"] * 2
+    event = trial_ended("1: overlap before INSERT INTO inbox", *of_first, *later)
+    assert trial_words.account(event).endswith("So `UPDATE stock` followed a `SELECT FROM stock` that was out of date.")
 
 
 def test_a_sample_without_a_name_in_a_batch():

@@ -116,13 +116,13 @@ class Sender:
     def begin(self, copy: Copy, order: Sequence[int] | None = None, home: int | None = None) -> list[int]:
         """Add an episode, perhaps with its steps in another `order`. Return a list that gets their statuses, or 0.
 
-        Its records go to the partition `home`, or else to a drawn one. A key may have no token for some partition, and
-        each change of partition costs a commit interval. So the next partitions are tried too.
+        Its records go to the partition `home`. Without that, one is drawn. A key may have no token for it, and each
+        change of partition costs a commit interval, so the next partitions are then tried too.
         """
         order = order or range(copy.length)
         statuses: list[int] = []
         tried = []
-        for shift in range(_PARTITIONS_TRIED):
+        for shift in range(_PARTITIONS_TRIED if home is None else 1):
             variants: dict[int, int] = {}
             places = list(self._place_steps(copy, order, variants, home, shift))
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)

@@ -14,7 +14,15 @@ from typing import Literal, NamedTuple, cast
 from onceproof.harness.model.applications.dependencies import DATABASE
 
 Kind = Literal[
-    "kill-before", "kill-after", "lose-response", "lose-request", "refuse", "terminate", "take-over", "overlap"
+    "kill-before",
+    "kill-after",
+    "lose-response",
+    "lose-request",
+    "refuse",
+    "keep-refusing",
+    "terminate",
+    "take-over",
+    "overlap",
 ]
 _WORDS: Mapping[Kind, str] = {
     "kill-before": "kill before",
@@ -22,6 +30,7 @@ _WORDS: Mapping[Kind, str] = {
     "lose-response": "lose the response to",
     "lose-request": "lose the request",
     "refuse": "refuse",
+    "keep-refusing": "keep refusing",
     "terminate": "SIGTERM while refusing",
     "take-over": "take over before",
     "overlap": "overlap before",

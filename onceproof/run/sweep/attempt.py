@@ -25,6 +25,7 @@ _ACTIONS: Mapping[Kind, Action] = {
     "lose-response": "drop-response",
     "lose-request": "close",
     "refuse": "answer",
+    "keep-refusing": "answer",
     "terminate": "answer",
     "take-over": "hold",
     "overlap": "hold",
@@ -34,6 +35,8 @@ _GRACE_S = 2.0  # between SIGTERM and SIGKILL
 _BLOCKED_S = 1.0  # without an operation, after which a successor is done, or waits for a lock
 _GAP_MAX_S = 1.5
 _TIMER_MARGIN_S = 0.5
+_REFUSALS_MAX = 10  # Spring Kafka skips a record after so many attempts
+_REFUSING_S = 7.0
 _NOT_SENT = "the program did not send that operation this time"
 
 
@@ -131,7 +134,7 @@ class Attempt:
         usual = (recorded for recorded in self._kind.operations if target_of(recorded) == strike.target)
         has_error = all(map(can_be_refused, usual))
         action = _ACTIONS[strike.kind] if has_error or _ACTIONS[strike.kind] != "answer" else "close"
-        lasts = strike.kind == "terminate" or self._awaits_timer(strike)
+        lasts = strike.kind in ("keep-refusing", "terminate") or self._awaits_timer(strike)
         return Trap(action=action, skip=strike.nth - 1, lasts=lasts)
 
     def _awaits_timer(self, strike: Strike) -> bool:
@@ -196,7 +199,9 @@ class Attempt:
         if strike.kind == "take-over":
             self._take_over(trap)
             return
-        if strike.kind == "terminate":
+        if strike.kind == "keep-refusing":
+            self._await_retries(trap)
+        elif strike.kind == "terminate":
             crew.terminate(senders, _GRACE_S)
         elif strike.kind in STOPPING:
             time.sleep(self._pause_s)  # its other threads go on, as they would
@@ -208,6 +213,17 @@ class Attempt:
         self._tools.operations.end_trap(trap)
         if strike.kind in STOPPING:
             crew.start(senders)
+
+    def _await_retries(self, trap: Trap) -> None:
+        """Wait until the program has given up, or has tried more often than a framework does by default."""
+        tools = self._tools
+        first_at = trap.hits[0].at
+
+        def remaining() -> str:
+            is_persistent = len(trap.hits) > _REFUSALS_MAX or time.monotonic() - first_at > _REFUSING_S
+            return "" if is_persistent or tools.bench.is_at_rest(first_at, _BLOCKED_S) else "it tries again"
+
+        self._until("the retries of a refused write", remaining)
 
     def _await_timer(self) -> None:
         tools = self._tools

@@ -22,6 +22,7 @@ _RANKS: dict[Kind, int] = {
     "kill-after": 0,
     "lose-response": 1,
     "refuse": 2,
+    "keep-refusing": 2,
     "take-over": 4,
     "overlap": 4,
     "lose-request": 6,
@@ -44,6 +45,7 @@ class Choice:
         self._waiting: list[tuple[int, int, Trial]] = []
         self._numbers = count()
         self._known: set[Trial] = set()
+        self._refused_servers: set[str] = set()
         self._first_kinds: dict[tuple[Kind, str, Operation], int] = {}
         self._usual: dict[int, list[Recorded]] = {}
         self._gaps: set[tuple[int, _Sent, frozenset[_Sent], frozenset[_Sent]]] = set()
@@ -88,6 +90,9 @@ class Choice:
             faults: list[Kind] = ["kill-before", "lose-response", "lose-request", "terminate"]
             for fault in [*faults, "refuse"] if can_be_refused(recorded) else faults:
                 add(fault, recorded)
+            if recorded.server and recorded.server not in self._refused_servers:  # one policy mostly serves all writes
+                self._refused_servers.add(recorded.server)
+                add("keep-refusing", recorded)
             if possible[first := _first_of_transaction(operations[: index + 1])]:
                 add("take-over", first)
         if kind.writes:
