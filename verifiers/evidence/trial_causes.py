@@ -41,8 +41,8 @@ OVERLAP = Cause(
 LOST_UPDATE = Cause(
     name="lost-update",
     says="In a trial, other episodes changed a shared total between one episode's read of it and its write.",
-    advice="Let the server compute the new value, as in `SET stock = stock - 1` or `INCRBY`. Or write only if a "
-    "version is still the one that was read, and retry otherwise. Or lock the row with the read, as in `FOR UPDATE`.",
+    advice="Let the server compute the new value, as in SET stock = stock - 1 or INCRBY. Or write only if a "
+    "version is still the one that was read, and retry otherwise. Or lock the row with SELECT FOR UPDATE.",
 )
 OTHER = Cause(
     name="damaged-in-trial",
