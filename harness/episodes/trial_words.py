@@ -85,7 +85,8 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
     earlier = [other for other in _lasting(event.operations) if other.at < until and other.action != "hold"]
     telling = [other for other in earlier if _OFFSET_COMMIT not in other.label] or earlier
     if not rarer_writes(event):  # then the write that has come twice matters, and none of another thread
-        telling = [other for other in telling if target_of(other) in repeated_writes(event)] or telling
+        repeated = repeated_writes(event)
+        telling = [other for other in telling if target_of(other) in repeated] or telling
     if strike.kind == "overlap":
         telling = [other for other in event.operations if other.at < at and other.server and not other.is_change]
     after = f" after `{target_of(telling[-1])}`" if telling else ""

@@ -1,8 +1,9 @@
 """Constructed operations and trials of a sweep. A target that ends in `*` is a write, and in `~` an uncommitted one."""
 
 from onceproof.harness.context.operations.operation import Operation, Recorded
-from onceproof.harness.record.events import SeenOperation, TrialEnded
+from onceproof.harness.record.events import TrialEnded
 from onceproof.run.sweep.kinds import SampleKind
+from onceproof.run.sweep.operations import as_seen
 
 _ON_KAFKA = ("Produce ", "OffsetCommit ", "EndTxn ", "ShareAcknowledge ")
 
@@ -31,21 +32,9 @@ def kind(*texts, step=0):
     return SampleKind(step=step, name="OrderPlaced", operations=recorded(*texts))
 
 
-def _seen(other):
-    return SeenOperation(
-        at=other.at,
-        worker=other.worker,
-        server=other.server,
-        label=other.operation.label,
-        is_write=other.operation.is_write,
-        action=other.action or "",
-        is_uncommitted=other.operation.is_uncommitted,
-    )
-
-
 def trial_ended(name, *texts, **keys):
     """Each operation with an action has a hit just after it."""
-    operations = list(map(_seen, recorded(*texts)))
+    operations = list(map(as_seen, recorded(*texts)))
     hits = [operation.at + 0.1 for operation in operations if operation.action]
     usual = {"episodes": [1], "sample": "OrderPlaced", "ids": {}, "usual": [], "hits": hits}
     return TrialEnded(fault="0-sweep", trial=name, operations=operations, **usual | keys)

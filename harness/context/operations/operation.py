@@ -21,6 +21,11 @@ class Operation(NamedTuple):
     is_coarse: bool = False
     is_uncommitted: bool = False
 
+    @property
+    def is_change(self) -> bool:
+        """Whether it changes data, at once or with a later commit."""
+        return self.is_write or self.is_uncommitted
+
 
 class Recorded(NamedTuple):
     """An operation that went to a `server` at a time of the monotonic clock. Kafka and the caller have no name.

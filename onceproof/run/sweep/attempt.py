@@ -61,8 +61,6 @@ class Tools:
 class Attempt:
     """A trial at a kind of sample. `operations` are those of its step, and `is_as_killed` is as in its event."""
 
-    _needs_spares = False
-
     def __init__(self, tools: Tools, kind: SampleKind, trial: Trial) -> None:
         self._tools = tools
         self._kind = kind
@@ -122,10 +120,10 @@ class Attempt:
     def _adjust_crew(self) -> None:
         """The rebalance comes while nothing is uncommitted, so that it repeats no input."""
         tools = self._tools
-        if self._needs_spares == bool(tools.crew.helping):
+        if self._trial.overlaps == bool(tools.crew.helping):
             return
         tools.bench.await_commits()
-        if self._needs_spares:
+        if self._trial.overlaps:
             tools.crew.start_helpers()
         else:
             tools.crew.stop_helpers(tools.patience_s)

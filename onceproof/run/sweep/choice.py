@@ -103,7 +103,7 @@ class Choice:
         """Add an overlap at the first change that follows each read on its server, so that the read is then stale."""
         has_read: set[str] = set()
         for recorded, nth in zip(kind.operations, _occurrences(kind.operations), strict=True):
-            if not (recorded.operation.is_write or recorded.operation.is_uncommitted):
+            if not recorded.operation.is_change:
                 has_read.add(recorded.server)
             elif recorded.server and recorded.server in has_read:
                 has_read.remove(recorded.server)

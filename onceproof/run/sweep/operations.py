@@ -20,7 +20,7 @@ from onceproof.harness.context.operations.trap import AT_RESPONSE, Trap
 from onceproof.harness.model.applications.dependencies import DATABASE
 from onceproof.harness.model.plans import trials
 from onceproof.harness.record.apis import Api
-from onceproof.harness.record.events import Event, RequestDropped, RequestMatched
+from onceproof.harness.record.events import Event, RequestDropped, RequestMatched, SeenOperation
 from onceproof.run.episodes.outputs import general_name
 
 # The errors that a client may retry: NOT_ENOUGH_REPLICAS and COORDINATOR_LOAD_IN_PROGRESS.
@@ -38,6 +38,19 @@ class _Rule:
 def target_of(recorded: Recorded) -> str:
     """Return the name by which a trial aims at an operation."""
     return trials.target(recorded.server, recorded.operation.label)
+
+
+def as_seen(recorded: Recorded) -> SeenOperation:
+    """Return an operation as the history keeps it."""
+    return SeenOperation(
+        at=recorded.at,
+        worker=recorded.worker,
+        server=recorded.server,
+        label=recorded.operation.label,
+        is_write=recorded.operation.is_write,
+        action=recorded.action or "",
+        is_uncommitted=recorded.operation.is_uncommitted,
+    )
 
 
 def can_be_refused(recorded: Recorded) -> bool:
@@ -200,7 +213,7 @@ class Operations:
         operation = self._general(recorded.operation) if recorded.server else self._on_kafka(recorded.operation)
         self._last_of_workers[recorded.worker] = recorded.at
         is_late_commit = self.ignores_commits and operation.label.startswith(kafka.OFFSET_COMMIT)
-        is_our_read = self._is_looking and not (operation.is_write or operation.is_uncommitted)
+        is_our_read = self._is_looking and not operation.is_change
         if not (is_late_commit or is_our_read or (recorded.server, operation) in self._idle):
             self._recorded.append(recorded._replace(operation=operation))
             self.busy_at = time.monotonic()

@@ -21,7 +21,6 @@ _NOT_OVERLAPPED = "no second episode has reached another instance while the firs
 class Overlap(Attempt):
     """A second instance of each program runs, if the description allows one."""
 
-    _needs_spares = True
     _has_overlapped = False
 
     @property

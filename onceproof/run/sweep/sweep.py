@@ -20,7 +20,7 @@ from onceproof.harness.model.plans import trials
 from onceproof.harness.model.plans.plan import PlannedFault
 from onceproof.harness.model.plans.trials import Trial
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.record.events import CalmEpisodesEnded, SeenOperation, Stalled, SweepEnded, TrialEnded
+from onceproof.harness.record.events import CalmEpisodesEnded, Stalled, SweepEnded, TrialEnded
 from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.episodes.recording import NONE_RECORDED, Recording
 from onceproof.run.sweep import reach
@@ -29,7 +29,7 @@ from onceproof.run.sweep.bench import Bench
 from onceproof.run.sweep.choice import Choice
 from onceproof.run.sweep.crew import Crew
 from onceproof.run.sweep.kinds import SampleKind, kinds_of, single_kind
-from onceproof.run.sweep.operations import Operations, target_of
+from onceproof.run.sweep.operations import Operations, as_seen, target_of
 from onceproof.run.sweep.overlap import Overlap
 
 _MARGIN_S = 30.0
@@ -250,7 +250,7 @@ class Sweep:
             sample=kind.name,
             ids=self._tools.bench.ids_of(copies[0], trial.step),
             usual=list(map(target_of, kind.writes)),
-            operations=list(map(_seen, attempt.operations[:_OPERATIONS_MAX])),
+            operations=list(map(as_seen, attempt.operations[:_OPERATIONS_MAX])),
             hits=[hit.at for hit in attempt.hits],
             moments=self._tools.crew.moments.copy(),
             missed=attempt.missed,
@@ -352,15 +352,3 @@ def _is_sure(difference: _AnyDifference) -> bool:
 
 def _may_become_sure(difference: _AnyDifference) -> bool:
     return difference.doubts == {"may-come"} or _is_sure(difference)
-
-
-def _seen(recorded: Recorded) -> SeenOperation:
-    return SeenOperation(
-        at=recorded.at,
-        worker=recorded.worker,
-        server=recorded.server,
-        label=recorded.operation.label,
-        is_write=recorded.operation.is_write,
-        action=recorded.action or "",
-        is_uncommitted=recorded.operation.is_uncommitted,
-    )
