@@ -16,6 +16,7 @@ from onceproof.harness.model.pipelines.pipeline import Pipeline, Stage
 from onceproof.harness.model.workload import Claim
 from onceproof.harness.record import memberships
 from onceproof.harness.record.events import Deployed, ShareGroupDescribed
+from onceproof.harness.record.memberships import Memberships
 
 _SET_DEADLINE_S = 30.0
 _REFUSALS = ("InvalidConfiguration", "InvalidRequest", "UnsupportedVersion", "GroupAuthorization")
@@ -23,7 +24,7 @@ _lock = threading.Lock()
 
 
 def learn(context: FaultContext, *, names: bool = True) -> None:
-    """Take the group of each stage from its instances' requests, if they all use one, and whether it is a share group.
+    """Take the group of each stage, or of each of its topics, from the requests, and whether it is a share group.
 
     Without `names`, only share groups are taken: an instance that is starting may be yet to join a second group.
     """
@@ -38,7 +39,10 @@ def learn(context: FaultContext, *, names: bool = True) -> None:
             used = {each for worker in context.workers.incarnations.of_stage(stage) for each in used_by.get(worker, ())}
             shares = {each for each in used if protocols.get(each) == memberships.SHARE}
             told = shares or (used if names and before.of_stage(stage).claim.records_progress else set())
-            stages.append(replace(stage, group=told.pop()) if len(told) == 1 and (names or not stage.share) else stage)
+            if len(told) == 1 and (names or not stage.share):
+                stages.append(replace(stage, group=told.pop(), other_groups={}))
+            else:
+                stages.append(stage if shares else _with_groups(stage, before, told, tracker.memberships))
         found = replace(before, stages=tuple(stages))
         if any(len({each.group for each in part.stages}) < len(part.stages) for part in found.parts):
             found = before
@@ -52,6 +56,17 @@ def learn(context: FaultContext, *, names: bool = True) -> None:
             found = compiler.with_share_groups(found, share)
         if found != before:
             context.names.pipeline = found
+
+
+def _with_groups(stage: Stage, pipeline: Pipeline, used: set[str], assigned: Memberships) -> Stage:
+    """Return a stage with the group of each topic that it reads; unchanged unless each has one of those `used`."""
+    reading = {name: used & assigned.groups_assigning(pipeline.location(name)) for name in stage.reads}
+    if not reading or any(len(groups) != 1 for groups in reading.values()):
+        return stage
+    of_topics = {name: groups.pop() for name, groups in reading.items()}
+    first = of_topics[stage.reads[0]]
+    others = {name: group for name, group in of_topics.items() if group != first}
+    return replace(stage, group=first, other_groups=others)
 
 
 def _after_move(pipeline: Pipeline, moved: set[str]) -> Pipeline:

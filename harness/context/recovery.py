@@ -139,7 +139,8 @@ def _leave_own_groups(context: FaultContext, members: Mapping[int, Sequence[str]
     for worker, of_worker in members.items():
         stage = context.names.pipeline.stage_of(worker)
         if not stage.share:  # such a member can only leave by itself
-            removed += _remove(context, worker, stage.group, of_worker)
+            for consumer in stage.by_group:
+                removed += _remove(context, worker, consumer.group, of_worker)
     return bool(removed)
 
 
@@ -149,7 +150,8 @@ def _leave_other_groups(context: FaultContext, members: Mapping[int, Sequence[st
     if tracker is None:
         return
     for worker, of_worker in members.items():
-        for group in tracker.profile.groups.get(worker, frozenset()) - {context.names.pipeline.stage_of(worker).group}:
+        own = {consumer.group for consumer in context.names.pipeline.stage_of(worker).by_group}
+        for group in tracker.profile.groups.get(worker, frozenset()) - own:
             if tracker.memberships.protocols.get(group) == memberships.CONSUMER:
                 _remove(context, worker, group, of_worker)
 

@@ -40,7 +40,7 @@ def committed(context: FaultContext, topics: Collection[str], *, to_end: bool = 
     Without `to_end`, that of a share group may be a moment old.
     """
     pipeline, found = context.names.pipeline, dict[Partition, list[int | None]]()
-    for stage in pipeline.stages:
+    for stage in pipeline.consumers:
         partitions = [each for each in pipeline.partitions(*stage.reads) if each[0] in topics]
         if partitions and (not pipeline.divided or pipeline.of_stage(stage).claim.records_progress):
             reader = replace(_reader(context, stage, partitions), to_end=to_end)
@@ -66,7 +66,7 @@ def positions(context: FaultContext) -> dict[Partition, tuple[int, int]]:
 def _progress(context: FaultContext, only: str | None) -> Iterator[tuple[Reader, InputProgress]]:
     """Yield the progress of each stage that reads anything. A service that records none is left out."""
     pipeline = context.names.pipeline
-    for stage in pipeline.stages:
+    for stage in pipeline.consumers:
         claim = pipeline.of_stage(stage).claim
         partitions = [each for each in _read_by(context, stage) if only in (None, each[0])]
         if partitions and (claim.records_progress or not pipeline.divided):

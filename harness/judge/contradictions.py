@@ -171,13 +171,13 @@ def _own_assignment(seen: Seen) -> Iterator[Contradiction]:
 
 
 def _other_group(seen: Seen) -> Iterator[Contradiction]:
-    """A run learns the group by itself, unless the program has several."""
+    """A run learns the groups by itself, unless several of them read one topic, or none assigns it."""
     pipeline = seen.pipeline
     if len(pipeline.stages) > 1 or len(seen.groups) < 2 or not pipeline.claim.commits_offsets:
         return
     [stage] = pipeline.stages
     used = {group for group, topic in seen.usage.committed if topic in pipeline.reads(stage)}
-    if len(used) == 1 and stage.group not in used:
+    if len(used) == 1 and used.isdisjoint(consumer.group for consumer in pipeline.consumers):
         [group] = used
         untold = pipeline.prefix in stage.group and not (seen.app.names("group") or seen.app.names("prefix"))
         yield Contradiction(

@@ -20,9 +20,9 @@ from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.model.plans import plan
 from onceproof.harness.record import documents, snapshot
 
-# Version 4 has no `episodes`, version 3 no `deleted`, version 2 no traits of stores, and version 1 no sinks that are
-# services or files.
-SCHEMA_VERSION = 5
+# Version 5 has no `other_groups`, version 4 no `episodes`, version 3 no `deleted`, version 2 no traits of stores, and
+# version 1 no sinks that are services or files.
+SCHEMA_VERSION = 6
 FILE = "pipeline.json"
 _RELEASED = ("topic", "table", "service", "file")
 _PIPELINE = TypeAdapter(Pipeline)
@@ -48,7 +48,8 @@ def read(folder: Path) -> Pipeline:
     if file.name != FILE:
         partitions = plan.read(folder / "plan.json").scenario.workload.partitions
         return with_run_names(compiler.of_workload(workload_file.read(folder), partitions=partitions), folder)
-    raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}", older=[1, 2, 3, 4])
+    older = list(range(1, SCHEMA_VERSION))
+    raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}", older=older)
     pipeline = documents.parse(file, {key: each for key, each in raw.items() if key != "schema_version"}, _PIPELINE)
     if raw["schema_version"] < 3:
         pipeline = _with_traits(file, pipeline)

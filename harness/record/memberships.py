@@ -136,6 +136,11 @@ class Memberships:
             consumers = (member for member in self._members.values() if self.protocols.get(member.group) != CONNECT)
             return {topic for member in consumers for topic, _ in member.shares}
 
+    def groups_assigning(self, topic: str) -> set[str]:
+        """Return the groups in which a member has a partition of a topic."""
+        with self._lock:
+            return {member.group for member in self._members.values() if topic in dict(member.shares)}
+
     def by_worker(self) -> dict[int, set[Share]]:
         """Return the partitions and tasks of each worker whose process has an assignment, even an empty one."""
         found: dict[int, set[Share]] = {}

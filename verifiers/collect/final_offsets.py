@@ -30,7 +30,7 @@ def progress(pipeline: Pipeline, source: RunSource) -> list[ProgressRange]:
             database=source.database,
             table=source.positions_table,
         )
-        for stage in pipeline.stages
+        for stage in pipeline.consumers
         if not stage.share
     )
     return [each for reader in readers for each in input_progress.of(pipeline.claim, reader).ranges()]
@@ -67,7 +67,7 @@ def open_transactions(
 def _open_transactions(
     pipeline: Pipeline, source: RunSource, partitions: list[Partition], committers: Collection[int]
 ) -> list[OpenTransaction]:
-    stages = pipeline.stages if committers or not source.shared else ()
+    stages = pipeline.consumers if committers or not source.shared else ()
     of_groups = [source.admin.offsets_partition(stage.group) for stage in stages]
     producers = [
         each

@@ -51,7 +51,8 @@ def probe(pipeline: Pipeline, source: RunSource) -> Internals:
     if fetched and not coordinators.exists and pipeline.claim.transactional:
         return without(f"the cluster has no {COORDINATORS}")
     unread = [name for name in (OFFSETS, COORDINATORS) if fetched and described[name].exists > described[name].readable]
-    groups = () if OFFSETS in unread else sorted({source.admin.offsets_partition(it.group) for it in pipeline.stages})
+    of_groups = (source.admin.offsets_partition(consumer.group) for consumer in pipeline.consumers)
+    groups = () if OFFSETS in unread else sorted(set(of_groups))
     return Internals(
         partitions=[*groups, *(() if COORDINATORS in unread else coordinators.partitions)],
         unread=unread,
@@ -81,7 +82,7 @@ def foreign(
             return f"the cluster has no {COORDINATORS}"
         if is_empty(states.of_topics(spark, coordinators, pipeline.on_cluster, ())):
             return f"{COORDINATORS} has none of the run's transactions"
-    groups = {each.group for each in pipeline.stages if not each.share}
+    groups = {each.group for each in pipeline.consumers if not each.share}
     told = (record for each in offsets for record in internal.offsets(each.folder, groups, release=logs.release))
     if offsets and not sum("key" in each for each in told) and any(map(source.admin.group_offsets, groups)):
         return f"{OFFSETS} has none of the run's committed offsets"

@@ -100,7 +100,7 @@ def prepare(
     @_once
     def commits_of() -> int:
         groups: dict[str, set[str]] = {}
-        for stage in pipeline.stages:
+        for stage in pipeline.consumers:
             groups.setdefault(stage.group, set()).update(pipeline.reads(stage))
         rows = (
             row

@@ -33,7 +33,7 @@ class Names:
     @property
     def read(self) -> tuple[tuple[str, str], ...]:
         """Each group with each topic that it reads, by their names on the cluster."""
-        return tuple((stage.group, topic) for stage in self.pipeline.stages for topic in self.pipeline.reads(stage))
+        return tuple((stage.group, topic) for stage in self.pipeline.consumers for topic in self.pipeline.reads(stage))
 
     def read_by(self, worker: int) -> tuple[str, str]:
         """Return the group of a worker and the first topic that it reads; that is empty if it reads none."""
@@ -43,7 +43,7 @@ class Names:
     @property
     def groups(self) -> tuple[str, ...]:
         """The groups, in the order of the stages."""
-        return tuple(stage.group for stage in self.pipeline.stages)
+        return tuple(stage.group for stage in self.pipeline.consumers)
 
     def topic(self, role: str) -> str:
         """Return the name on the cluster of a topic; for one that the pipeline does not have, a generated one."""

@@ -135,7 +135,8 @@ class Stage:
 
     In `transactional_id`, `{instance}` is the number of a worker. `share` is whether the group is a share group, and
     `group_config` has the settings that the run gives it. It `serves` the sources that are requests. With episodes,
-    `writes` has the sinks that it is known to write.
+    `writes` has the sinks that it is known to write. `other_groups` has the group of each topic in `reads` that it
+    does not read in `group`, as a program with a group for each listener does.
     """
 
     name: str
@@ -146,6 +147,18 @@ class Stage:
     group_config: Mapping[str, str] = field(default_factory=dict)
     serves: tuple[str, ...] = ()
     writes: tuple[str, ...] = ()
+    other_groups: Mapping[str, str] = field(default_factory=dict)
+
+    def group_of(self, name: str) -> str:
+        """Return the group in which it reads a source or sink."""
+        return self.other_groups.get(name, self.group)
+
+    @property
+    def by_group(self) -> list["Stage"]:
+        """For each of its groups, the stage with only what that group reads."""
+        groups = dict.fromkeys([self.group, *self.other_groups.values()])
+        reads = {group: tuple(name for name in self.reads if self.group_of(name) == group) for group in groups}
+        return [replace(self, group=group, reads=names, other_groups={}) for group, names in reads.items()]
 
     @property
     def takes_input(self) -> bool:
@@ -393,7 +406,12 @@ class Pipeline:
 
     def group_reading(self, name: str) -> str:
         """Return the group that reads a source or sink; empty if none does."""
-        return next((stage.group for stage in self.stages if name in stage.reads), "")
+        return next((stage.group_of(name) for stage in self.stages if name in stage.reads), "")
+
+    @cached_property
+    def consumers(self) -> list[Stage]:
+        """The stages, of which one with several groups comes once for each."""
+        return [consumer for stage in self.stages for consumer in stage.by_group]
 
     @property
     def read_topics(self) -> tuple[str, ...]:
