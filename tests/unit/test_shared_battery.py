@@ -212,10 +212,18 @@ def test_a_finding_is_shown_at_once_and_ends_the_search(paper, options, placed):
     paper.bad, paper.placed = ["refuse-writes"], placed
     done = paper.battery(**options)
     assert not done.held
-    assert paper.run_alone == ["no-faults"]
-    assert len(paper.runs) <= 4
+    assert paper.run_alone == ["no-faults"] or not placed
+    assert len(paper.runs) <= (4 if placed else 10)  # or else halving has named its plan
     assert f"  {LOST.line}" in paper.said
-    assert (not_valid(done), len(done.unexplained)) == (({"refuse-writes": "invalid"}, 0) if placed else ({}, 1))
+    assert (not_valid(done), done.unexplained) == ({"refuse-writes": "invalid"}, [])
+
+
+def test_the_plan_after_which_episodes_were_seen_to_differ_is_tried_before_any_half(paper, monkeypatch):
+    paper.bad, paper.placed = ["refuse-writes"], False
+    monkeypatch.setattr(PaperTrial, "seen_damaged_after", property(lambda trial: trial.met[trial.lost[0]].cell))
+    done = paper.battery(jobs=1, quick=True)
+    assert not_valid(done) == {"refuse-writes": "invalid"}
+    assert paper.runs[2:] == [["refuse-writes"]]
 
 
 @pytest.mark.parametrize("why", ["not placed", "several inputs"])
@@ -230,11 +238,12 @@ def test_the_time_of_a_cause_names_its_plan_without_a_further_run(paper, why, qu
     assert done.headline.startswith("FAILED: lost × 1 (no-rewind) first in refuse-writes; ")
 
 
-def test_a_cause_that_explains_only_a_part_names_no_plan(paper):
+def test_a_cause_that_explains_only_a_part_needs_further_runs_to_name_its_plan(paper):
     paper.bad, paper.timed, paper.placed = ["refuse-writes"], True, False
     paper.finding = replace(LOST, cause=replace(LOST.cause, is_partial=True, advice="Seek back."))
     done = paper.battery(quick=True)
-    assert (not_valid(done), len(done.unexplained)) == ({}, 1)
+    assert (not_valid(done), done.unexplained) == ({"refuse-writes": "invalid"}, [])
+    assert sum("refuse-writes" in plans for plans in paper.runs) > 1
     assert done.headline.startswith("FAILED: lost × 1 (in part no-rewind) in ")
     assert "  What to do: Seek back." in paper.said
 
@@ -357,13 +366,14 @@ def test_a_finding_that_no_plan_has_alone_is_kept(paper):
     assert "--first" not in done.page()
 
 
-def test_a_quick_battery_that_blames_no_plan_says_how_to_try_each_alone(paper):
+def test_a_quick_battery_that_can_blame_no_plan_narrows_its_finding_to_the_fewest(paper):
     paper.bad, paper.finding, paper.only_shared = ["refuse-writes"], UNCAUSED, True
     paper.placed = False
     done = paper.battery(jobs=1, quick=True)
-    [options] = re.findall(r"^--first --only (.*)$", done.page(brief=True), re.MULTILINE)
-    assert "refuse-writes" in options.split(" --only ") == done.suspects
-    assert set(done.suspects) <= set(done.plans_of[done.unexplained[0].run])
+    [unexplained] = done.unexplained
+    assert done.plans_of[unexplained.run] == ["refuse-writes", "answer-lost"]
+    assert done.suspects == []
+    assert done.headline.startswith("FAILED: ")
 
 
 @pytest.mark.parametrize("outcome", [{"missing": "nothing was refused"}, {"reason": "no commit of worker-0"}])

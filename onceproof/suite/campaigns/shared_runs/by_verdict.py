@@ -32,9 +32,10 @@ class ByVerdict:
     def accept(self, trial: Trial) -> None:
         """If the first finding ends the campaign, let a proved one do so even if no case can be blamed for it.
 
-        So does a question to the application's owner.
+        So does a question to the application's owner. A finding without a time is first tied to its case by halving.
         """
-        is_final = trial.asks_owner or self._are_proved(trial.results.findings, trial)
+        is_halved = len(trial.met) > 1 and trial.streaks() is None
+        is_final = trial.asks_owner or (self._are_proved(trial.results.findings, trial) and not is_halved)
         if self.campaign.journal.first and is_final:
             self.campaign.journal.record.unexplained.append(trial.outcome)
 

@@ -5,8 +5,8 @@ blamed, if the rules take this run as proof, or else is run alone. If it is vali
 other cases of a streak, and its neighbours, stay open for a later run, as do those whose inputs were processed again,
 which would hide a loss. The remaining ones are cleared only if every later streak of their run was explained.
 
-Where anomalies cannot be placed in time, the time of their cause names the case. Without one, the run is halved,
-unless only one case has begun.
+Where anomalies cannot be placed in time, the time of their cause names the case. Without one, the case after which
+the damage was seen is run alone. If that explains nothing, the run is halved, unless only one case has begun.
 
 If something stays unexplained in a run that had neighbours, their load may have caused it: its cases stay open, and the
 search is `disturbed`.
@@ -132,7 +132,8 @@ class Search:
             if self._is_wrong(trial.met[0].cell):
                 return
         if streaks is None:
-            self._halve(chosen, trial)
+            if not self._is_explained_alone(trial):
+                self._halve(chosen, trial)
             return
         doubted = self._explain_streaks(trial, streaks)
         near_streaks = {index for each in streaks for index in range(each.start - 1, each.stop + 1)}
@@ -181,6 +182,15 @@ class Search:
                 return True
         return False
 
+    def _is_explained_alone(self, trial: Trial) -> bool:
+        """Try the case after which the damage of a run was seen, and return whether it is a finding."""
+        case = trial.seen_damaged_after if trial.results.findings else None
+        if case is None or not (self._journal.is_open(case.id) and self._journal.may_go_on()):
+            return False
+        self._journal.say(f"{case.id} is tried alone, since the damage was first seen after it")
+        self._rules.try_alone(case, suspected=True)
+        return self._is_wrong(case)
+
     def _is_wrong(self, case: Case) -> bool:
         """Return whether a case is a finding. One whose fault had no effect explains nothing."""
         outcome = self._journal.of(case.id)
@@ -194,7 +204,8 @@ class Search:
                 "into two halves, and each half is tried separately"
             )
         before = self._findings(chosen)
-        for half in (chosen[: len(chosen) // 2], chosen[len(chosen) // 2 :]):
+        begun = [met.cell for met in trial.met] if trial.results.findings and len(trial.met) > 1 else chosen
+        for half in (begun[: len(begun) // 2], begun[len(begun) // 2 :]):
             if (waiting := [each for each in half if journal.is_open(each.id)]) and journal.may_go_on():
                 self.decide([waiting])
         if trial.results.findings and self._findings(chosen) == before:

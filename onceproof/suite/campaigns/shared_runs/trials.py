@@ -107,6 +107,12 @@ class Trial:
         noted = self.events.first(Noted, what=EPISODES_DIFFER)
         return int(noted.data["inputs"] or 0) if noted else 0
 
+    @property
+    def seen_damaged_after(self) -> Case | None:
+        """The case after which episodes were seen to differ, and the others were left out; None if there is none."""
+        noted = self.events.first(Noted, what=EPISODES_DIFFER)
+        return next((met.cell for met in self.met if noted and noted.fault in met.faults), None)
+
     def streaks(self) -> list[range] | None:
         """Return the ranges of `met` during which something went wrong; None if that cannot be told."""
         anomalies = suspects.times(self.results, self._clock, self.events)
