@@ -87,13 +87,15 @@ class TrialProgram:
         """Return whether it has a lag. One that commits nothing is given some seconds after each input."""
         if not self._inputs and time.monotonic() - self._traffic.news_at < SETTLED_S:
             return True  # its send has waited for us to create the topic
-        if self._commits:
-            return not self._traffic.commits or self.pace.is_behind(self._lags())
+        if self._traffic.commits:
+            return self.pace.is_behind(self._lags())
         if not self._inputs:
-            return False
+            return self._commits
         now = time.monotonic()
         cluster = self._context.cluster
         ends = cluster.admin.offsets(lag.partitions(cluster, self._inputs), "latest", "read_uncommitted")
+        if self._commits:
+            return any(ends.values())  # the first samples may be requests
         if ends != self._ends:
             self._ends = ends
             self._sent_at = now
