@@ -95,15 +95,13 @@ class OddRecords:
         """Let the generator send the records."""
         spec, pipeline = fault.spec, context.names.pipeline
         source = _source(pipeline, spec.topic)
-        ids = [source.id, *(sink.input for sink in pipeline.sinks)]
         context.workers.processes.change_load(
             fault.id,
             spec.topic,
             "odd-records",
             form=spec.kind,
             records=spec.records or _EACH_PARTITION * source.partitions,
-            own_keys=odd_loads.ids_in_keys(pipeline, source),
-            id_headers=[selector.text for selector in ids if selector and selector.kind == "header"],
+            **odd_loads.identities(pipeline, spec.topic),
         )
         return lambda: None
 

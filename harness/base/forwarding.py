@@ -37,6 +37,14 @@ class Answered(Exception):
         self.response = response
 
 
+class Replaced(Exception):
+    """A listener raises it to pass on other `data` in place of the bytes that it has got."""
+
+    def __init__(self, data: bytes) -> None:
+        super().__init__()
+        self.data = data
+
+
 def ignore(_direction: Direction, _data: bytes) -> None:
     """Be the listener of a connection whose bytes nobody reads."""
 
@@ -103,6 +111,8 @@ class Forwarder(socketserver.ThreadingTCPServer):
                         target.sendall(data)
                     except Answered as answered:
                         source.sendall(answered.response)
+                    except Replaced as replaced:
+                        target.sendall(replaced.data)
             except Refused as refused:
                 _respond_and_drain(source, refused.response)
         with suppress(OSError):

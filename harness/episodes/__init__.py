@@ -17,6 +17,8 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     match               has an episode its effects? It asks `comparison`, `batches` and `endings`
     comparison          the differences from one end, with `states`, `amounts`, `sums`, `guarantees`, `generated_ids`
     orphans, unseen     the effects of a request whose response has not come, and what no effect shows of it
+    step_order          which steps nothing keeps in order
+    pair_ends           the allowed ends of an episode in which two such steps have met
     shared              what is wrong with the effects that belong to no single episode
     doubts              which differences a correct program might have left, also in `other_orders` of calls
     finality            can something still come?

@@ -36,7 +36,7 @@ from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record.events import FaultBegins, FaultHealed, FaultOutcome
 from onceproof.harness.record.history import Events
 
-Objection = Literal["", "no-control-run", "episodes-differ-without-faults"]
+Objection = Literal["", "no-control-run", "episodes-differ-without-faults", "not-repeated"]
 _CHANCE = 0.001
 
 
@@ -76,6 +76,8 @@ class Blame:
     def objection(self, difference: Difference | SharedDifference) -> Objection:
         """Return why no fault can be blamed for a difference; empty if one must be."""
         is_steady = difference.output not in self._unsteady
+        if needs_repeats(difference) and difference.output not in self._recurring:
+            return "not-repeated"
         if self._promises.independent or (is_steady and (difference.is_repeat or difference.output in self._recurring)):
             return ""
         if self._varying is not None:
@@ -91,6 +93,11 @@ class Blame:
         """Whether only a control run can decide a difference."""
         decided = (difference for difference in self._outcome.differences if not difference.doubts)
         return any(self.objection(difference) == "no-control-run" for difference in decided)
+
+
+def needs_repeats(difference: Difference | SharedDifference) -> bool:
+    """Return whether only the repeats of a trial can prove a difference, since a control run pairs no steps."""
+    return isinstance(difference, SharedDifference) and difference.rests_on_pairs
 
 
 def varying_outputs(

@@ -1,9 +1,10 @@
 """What episodes with this standard cannot show. `init` and the verdict both say it."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from onceproof.harness.episodes import shared, words
 from onceproof.harness.episodes.effect import GENERATED_ID, LINKS, field_of
+from onceproof.harness.episodes.pair_ends import Swap
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
@@ -37,6 +38,24 @@ def of_standard(
         yield f"the rows of {words.listed(emptied)} are deleted again, so only what becomes of them is compared"
     if standard.shares_rows:
         yield from _of_shared(standard, promises, tables)
+
+
+def of_swaps(swaps: Iterable[Swap], standard: Standard, promises: Promises) -> Iterator[str]:
+    """Yield a sentence on the pairs of steps whose order matters, if the user has not said whether it may."""
+    unanswered = [swap for swap in swaps if swap.pair not in promises.pairs and needs_answer(swap, standard)]
+    if unanswered:
+        first = unanswered[0]
+        further = f" (and so do {words.listed(swap.pair.name for swap in unanswered[1:])})" * (len(unanswered) > 1)
+        yield (
+            f"nothing keeps samples {first.pair.name} in order, and they end differently if they are swapped{further}: "
+            f'{words.example(first.differences[0])}; if they must end alike, set "{first.pair.name}" = "same-end" in '
+            '[episodes.pairs], and otherwise "either-end"'
+        )
+
+
+def needs_answer(swap: Swap, standard: Standard) -> bool:
+    """Return whether one of two steps is a record. A caller knows in which order it has sent its own requests."""
+    return not (standard.statuses and all(standard.statuses[step] for step in swap.pair))
 
 
 def _of_shared(standard: Standard, promises: Promises, tables: Collection[str]) -> Iterator[str]:

@@ -69,7 +69,7 @@ class Comparison:
             yield Difference(output=output, cls="duplicate", extra=extra, happened="repeated", steps=steps)
         if not strange and output not in self._tables and output not in self._promises.unordered:
             whole = ([effect for effect in effects if effect not in missing] for effects in (expected, actual))
-            yield from _compare_order(output, *whole)
+            yield from compare_order(output, *whole)
 
     def _changed(self, output: str, missing: tuple[Effect, ...], extra: tuple[Effect, ...], length: int) -> Difference:
         """Classify a difference with effects that the episode should not have at all."""
@@ -187,7 +187,7 @@ def _replaced_by(strange: Sequence[Effect], missing: Sequence[Effect]) -> tuple[
     return tuple((paired | Counter(effect for effect in missing if effect.without_amounts() in shapes)).elements())
 
 
-def _compare_order(output: str, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:
+def compare_order(output: str, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:
     """Yield the first key whose records are in another order. With repeats, only the first copy of each counts."""
     written = grouped((effect.key, effect) for effect in actual)
     for key, in_order in grouped((effect.key, effect) for effect in expected if effect.key).items():

@@ -4,8 +4,9 @@
     paced    the same, with a pause before each step, so that a fault can come between two steps
     spread   the keys hash to different partitions, so that several instances work on the episode
     bulk     each step shares its SQL transaction with that of thousands of other episodes
+    paired   the sweep says when each step is sent, to try two of them in another order or at once (`pair_ends`)
 
-In any mode, a step waits until the program has committed the earlier steps that went to other partitions, and has
+Otherwise a step waits until the program has committed the earlier steps that went to other partitions, and has
 answered the earlier calls. The calls of a spread episode go to each instance in turn.
 
 Some copies end early. A later step may overwrite what an earlier one wrote, and the loss of the earlier one then shows
@@ -18,7 +19,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Literal
 
-Mode = Literal["burst", "paced", "spread", "bulk"]
+Mode = Literal["burst", "paced", "spread", "bulk", "paired"]
 Ending = Literal["", "rejected", "unknown"]
 EMPTY = 0  # the episode without a step, whose reads show what an API says of ids that it has never seen
 # The episodes from which tombstones and poison records take their keys, and those that are sent only to be aborted.

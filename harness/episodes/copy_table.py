@@ -15,11 +15,11 @@ from onceproof.harness.record.tables import COPIES
 
 _OF_ONE_COPY = ("episode", "numbers", "began", "ended")
 # The same rule as `_length`, for Spark.
-LENGTH_SQL = f"IF(coalesce(ending, '') != '' OR coalesce(retried, false), {IRREGULAR}, length)"
+LENGTH_SQL = f"IF(coalesce(ending, '') != '' OR coalesce(retried, false) OR mode = 'paired', {IRREGULAR}, length)"
 
 
 def _length(copy: Copy) -> int:
-    return IRREGULAR if copy.ending or copy.retried else copy.length
+    return IRREGULAR if copy.ending or copy.retried or copy.mode == "paired" else copy.length
 
 
 def lengths(copies: Iterable[Copy]) -> dict[int, int]:

@@ -26,6 +26,8 @@ Doubt = Literal[  # of several, a reason names the first
     "ends-otherwise",
     "amounts-of-ending",
     "differs",
+    "mixed-orders",
+    "history",
     "unanswered",
     "retry-refused",
     "part-of-batch",

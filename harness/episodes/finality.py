@@ -58,7 +58,10 @@ class Passing:
 
 
 class Finality:
-    """That of a run with these `copies` and `damages`. The `unprocessed` episodes have an uncommitted step."""
+    """That of a run with these `copies` and `damages`. The `unprocessed` episodes have an uncommitted step.
+
+    Nothing says whether the `paired` ones are complete.
+    """
 
     def __init__(
         self,
@@ -69,6 +72,7 @@ class Finality:
         copies: Sequence[Copy],
         damages: Sequence[Damage],
         unprocessed: Collection[int],
+        paired: Collection[int] = (),
     ) -> None:
         self._standard = standard
         self._promises = promises
@@ -82,7 +86,7 @@ class Finality:
         self._hides_work = promises.hides_work or not promises.waives_only_fields_of(visible)
         self._unowned = [row for row in effects.shared if row.output in standard.emptied]
         self._retried_until: dict[tuple[str, int], int] = {}
-        for episode in effects.of_episodes.keys() - self._passing.behind:
+        for episode in effects.of_episodes.keys() - self._passing.behind - set(paired):
             for record, partition, offset in self._retries(episode):
                 lane = record.output, partition
                 self._retried_until[lane] = max(offset, self._retried_until.get(lane, -1))
@@ -101,6 +105,16 @@ class Finality:
         differences = [replace(other, histories=other.histories | unmeasured) for other in differences]
         patience_s = HELD_S if holders else self._patience_s({difference.output for difference in differences})
         return [self._final(copy, difference, held_steps, patience_s) for difference in differences]
+
+    def add_to_pair(self, copy: Copy, differences: Sequence[Difference]) -> list[Difference]:
+        """Do as `add` does, for an episode whose end follows from other episodes, and not from the standard."""
+        outputs = {difference.output for difference in differences}
+        may_come = self.may_empty(outputs) or (not self._promises.always_finishes and any(self._retrying(copy)))
+        if may_come:
+            differences = [difference.in_doubt("may-come") for difference in differences]
+        if copy.episode in self._unprocessed:
+            differences = [difference.in_doubt("not-processed") for difference in differences]
+        return [_with_patience(difference, self._patience_s(outputs)) for difference in differences]
 
     def add_to_total(self, total: SharedDifference) -> SharedDifference:
         """Return the difference of a total with its patience."""
@@ -152,6 +166,10 @@ class Finality:
             is_further = len(on(row.output, effects)) > len(on(row.output, usual))
             if is_further or self._states.has_other_flag(row):
                 yield row
+        yield from self._retrying(copy)
+
+    def _retrying(self, copy: Copy) -> Iterator[Effect]:
+        """Yield the records of an episode in topics for retries that no complete episode has passed."""
         for record, partition, offset in self._retries(copy.episode):
             if self._retried_until.get((record.output, partition), -1) <= offset:
                 yield record

@@ -83,9 +83,10 @@ def delayed(length: int, earlier: int, later: int) -> History:
 
 def comparable(effects: Iterable[Effect]) -> Counter[Effect]:
     """Return effects as another run has them too. A migration may give its rows other ids each time."""
-    return Counter(_in_any_run(effect) for effect in effects if effect.output != LINKS)
+    return Counter(in_any_run(effect) for effect in effects if effect.output != LINKS)
 
 
 @lru_cache(maxsize=20_000)
-def _in_any_run(effect: Effect) -> Effect:
+def in_any_run(effect: Effect) -> Effect:
+    """Return an effect as `comparable` has it."""
     return Effect(effect.output, without_drawn_ids(effect.key), without_drawn_ids(effect.content))

@@ -12,11 +12,13 @@ from onceproof.harness.episodes.doubts import Doubts
 from onceproof.harness.episodes.finality import Damage, Finality
 from onceproof.harness.episodes.histories import HISTORIES_MAX, History
 from onceproof.harness.episodes.match import Match, Matcher
+from onceproof.harness.episodes.pair_ends import PairEnds, Swap
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.shared import OpenEpisodes, SharedDifference
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.episodes.unseen import UnseenCalls
+from onceproof.harness.record.events import PairedEpisodeEnded
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,7 +26,8 @@ class Outcome:
     """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted.
 
     `other_endings` counts the episodes that have ended in another way which the user allows. It `has_rows_in_outbox`
-    if a table that is empty at rest is not, and the program need not have finished.
+    if a table that is empty at rest is not, and the program need not have finished. `swaps` has the pairs of steps
+    whose two orders have ended differently.
     """
 
     damages: Sequence[Damage]
@@ -32,6 +35,7 @@ class Outcome:
     allowed: Mapping[str, int]
     other_endings: int = 0
     has_rows_in_outbox: bool = False
+    swaps: Sequence[Swap] = ()
 
     @property
     def differences(self) -> list[Difference | SharedDifference]:
@@ -79,12 +83,16 @@ def of_run(
     suspects: Collection[int] | None = None,
     unprocessed: Collection[int] = (),
     odd_records: int = 0,
+    paired: Sequence[PairedEpisodeEnded] = (),
 ) -> Outcome:
     """Return the outcome of the copies that were sent.
 
     If `suspects` is given, all other episodes are known to equal the standard. The `unprocessed` episodes have a step
-    that the program has not committed, or that it may never have got.
+    that the program has not committed, or that it may never have got. The `paired` ones are compared with each other.
     """
+    pair_ends = PairEnds(standard, promises, effects, paired)
+    of_pairs = [copy for copy in copies if copy.mode == "paired"]
+    copies = [copy for copy in copies if copy.mode != "paired"]
     effects = orphans.adopted(standard, copies, effects)
     compared = [copy for copy in copies if suspects is None or copy.episode in suspects]
     matches = dict(_matches(standard, promises, compared, effects))
@@ -92,7 +100,10 @@ def of_run(
         _compare_endings(standard, matches, effects)
     matched = [(copy, difference) for copy in compared for difference in matches[copy.episode].differences]
     doubts = Doubts(standard, promises, effects, matched)
-    final = Finality(standard, promises, effects, copies=copies, damages=matched, unprocessed=unprocessed)
+    numbers = [copy.episode for copy in of_pairs]
+    final = Finality(
+        standard, promises, effects, copies=copies, damages=matched, unprocessed=unprocessed, paired=numbers
+    )
     damages: list[Damage] = []
     for copy in compared:
         differences = matches[copy.episode].differences
@@ -100,7 +111,10 @@ def of_run(
         if wrong := [difference for difference in differences if not difference.is_allowed]:
             wrong = final.add(copy, list(doubts.add(copy, wrong)), matches[copy.episode].explained)
         damages += [(copy, difference) for difference in (*joined(wrong), *joined(allowed))]
-    other_endings = sum(bool(match.ending) for match in matches.values())
+    for copy in of_pairs:
+        wrong = list(map(doubts.add_to_output, pair_ends.differences(copy.episode)))
+        damages += [(copy, difference) for difference in final.add_to_pair(copy, wrong)]
+    other_endings = sum(bool(match.ending) for match in matches.values()) + pair_ends.other_endings
     totals = []
     if not (standard.is_late or (other_endings and promises.has_invariants)):  # or nothing says where they should be
         lengths = Counter(
@@ -109,7 +123,9 @@ def of_run(
             if copy.episode >= first_of_load(standard.steps)
         )
         unsettled = _open_episodes(copies, damages, other_endings, is_at_rest=not unprocessed)
-        totals = shared.differences(standard, promises, effects, lengths, unsettled, odd_records=odd_records)
+        totals = shared.differences(
+            standard, promises, effects, lengths, unsettled, odd_records=odd_records, of_pairs=pair_ends.moves
+        )
     every = Outcome(
         damages=damages, shared=[final.add_to_total(doubts.add_to_output(total)) for total in totals], allowed={}
     )
@@ -119,6 +135,7 @@ def of_run(
         allowed=dict(Counter(difference.output for difference in every.differences if difference.is_allowed)),
         other_endings=other_endings,
         has_rows_in_outbox=final.may_empty(difference.output for difference in every.differences),
+        swaps=list(pair_ends.swaps()),
     )
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
 from onceproof.harness.episodes.effect import LINKS, Effect, field_of, unmarked
-from onceproof.harness.model.applications.effects import UNFED_INPUTS, is_waived
+from onceproof.harness.model.applications.effects import UNFED_INPUTS, Pair, PairRule, is_waived
 from onceproof.harness.model.pipelines import service_parts
 from onceproof.harness.model.pipelines.pipeline import Guarantee
 from onceproof.harness.model.scenarios.scenario import Scenario
@@ -26,6 +26,7 @@ class Promises:
     whether queries check those. Only programs that serve no requests write the `downstream` outputs.
     No program can read the `unread_outputs`, such as the calls of an API, and several read those that are `fanned_out`.
     The user has confirmed that the program reads its `retry_topics`, which have no samples.
+    `pairs` says what holds for the order of two steps.
     """
 
     default: Guarantee = "exactly-once"
@@ -44,6 +45,7 @@ class Promises:
     retry_topics: Collection[str] = ()
     has_invariants: bool = False
     endings: Mapping[str, Collection[str]] = field(default_factory=dict)
+    pairs: Mapping[Pair, PairRule] = field(default_factory=dict)
 
     def guarantee(self, output: str) -> Guarantee:
         """Return the guarantee of an output."""
@@ -116,6 +118,7 @@ def of_scenario(scenario: Scenario) -> Promises:
         retry_topics=[topic for topics in unfed for topic in topics.split(", ")],
         endings=scenario.episodes.endings,
         has_invariants=bool(scenario.episodes.invariants),
+        pairs={Pair.parse(name): rule for name, rule in scenario.episodes.pairs.items()},
     )
 
 

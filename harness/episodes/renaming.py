@@ -94,15 +94,15 @@ class Renaming:
         """
         calls = ((index, step) for index, step in enumerate(self.steps) if step.call and not step.call.is_sql)
         writes = {index: step for index, step in calls if step.call and not step.call.only_reads}
-        ids = {index: self._ids_of_call(step) for index, step in writes.items()}
+        ids = {index: self.ids_of(step) for index, step in writes.items()}
         return [
             [earlier for earlier in ids if earlier < index and ids[earlier] & ids.get(index, set())]
             for index in range(len(self.steps))
         ]
 
-    def _ids_of_call(self, step: Step) -> set[object]:
-        assert step.call is not None
-        answers = ((step.source, step.call.position), *step.call.refers_to)
+    def ids_of(self, step: Step) -> set[object]:
+        """Return the renamed values of a step. A call also has its own response, and those to which it refers."""
+        answers = ((step.source, step.call.position), *step.call.refers_to) if step.call else ()
         return {*answers, *(value for _, value in self._renamed_in(step))}
 
     def renames_in(self, step: Step, *parts: str) -> bool:

@@ -48,6 +48,7 @@ class SharedDifference(Doubted):
     """A total that is not where the episodes, each with its `step`, should have moved it.
 
     If requests without an answer may have moved it too, anything from `expected` to `highest` may be right.
+    It `rests_on_pairs` if `expected` includes what episodes in another order were seen to do, which may be incomplete.
     """
 
     total: Total
@@ -55,6 +56,7 @@ class SharedDifference(Doubted):
     expected: Decimal
     actual: Decimal
     highest: Decimal | None = None
+    rests_on_pairs: bool = False
 
     @property
     def output(self) -> str:
@@ -124,10 +126,12 @@ def differences(
     unsettled: OpenEpisodes,
     *,
     odd_records: int = 0,
+    of_pairs: Sequence[Mapping[Total, Decimal]] = (),
 ) -> list[SharedDifference]:
     """Return the totals that are wrong. `lengths` counts the episodes, by the numbers of steps that may have effects.
 
     The run has also sent `odd_records` tombstones and poison records, which the program may count or pass on.
+    `of_pairs` has what each paired episode may move. These are not among the `lengths`.
     """
     # Only calls cut an episode short while it shares anything.
     cut_short = {ends: count for ends, count in lengths.items() if standard.statuses and ends != (standard.steps,)}
@@ -135,9 +139,10 @@ def differences(
     first = totals(standard.shared_after, promises, effects.tables)
     last = totals(effects.shared.items(), promises, effects.tables)
     steps = steps_of(standard, promises, effects.tables)
+    known = set(first).union(*of_pairs)
     if odd_records:
-        last = {total: amount for total, amount in last.items() if total in first}
-    has_new_rows = any(total.effect.output in effects.tables for total in last.keys() - first.keys())
+        last = {total: amount for total, amount in last.items() if total in known}
+    has_new_rows = any(total.effect.output in effects.tables for total in last.keys() - known)
     by_length = _moves_by_length(standard, promises, effects.tables)
 
     def doubts_of(difference: SharedDifference) -> Iterator[Doubt]:
@@ -157,16 +162,23 @@ def differences(
             yield unsettled.doubt
 
     wrong = []
-    for total in sorted({*first, *last}.union(*by_length)):
+    for total in sorted(known.union(last, *by_length)):
         step = steps.get(total, Decimal())
         actual = last.get(total, Decimal())
-        lowest = highest = first.get(total, Decimal()) + episodes * step
+        paired = [moved.get(total, Decimal()) for moved in of_pairs]
+        lowest = highest = first.get(total, Decimal()) + episodes * step + sum(paired)
         for ends, count in cut_short.items():
             possible = [by_length[length].get(total, Decimal()) for length in ends]
             lowest += count * min(possible)
             highest += count * max(possible)
         expected = highest if actual > highest else lowest
-        difference = SharedDifference(total=total, step=step, expected=expected, actual=actual)
+        difference = SharedDifference(
+            total=total,
+            step=step,
+            expected=expected,
+            actual=actual,
+            rests_on_pairs=any(not _is_equal(step, moved) for moved in paired),
+        )
         rounding = min(episodes * _error_of_step(first.get(total)), abs(step) * _SHARE_OF_A_STEP)
         if lowest < highest and lowest <= actual <= highest:
             difference = replace(difference, highest=highest)

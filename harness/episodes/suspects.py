@@ -9,7 +9,7 @@ from onceproof.harness.episodes.effect import LINKS, Effect
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.standard import Standard
 
-IRREGULAR = -1  # in place of the length of an episode that had a call fail or come again
+IRREGULAR = -1  # in place of the length of an episode that had a call fail or come again, or is paired
 
 
 def is_standard(effects: Sequence[Effect], expected: Sequence[Effect], tables: Collection[str]) -> bool:

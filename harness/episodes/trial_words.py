@@ -26,8 +26,13 @@ def headline(event: TrialEnded) -> str:
     """Return the sample, and each fault that struck with the operations around it."""
     trial = trials.parse(event.trial)
     faults = [_of_strike(event, strike, at) for strike, at in zip(trial.strikes, event.hits, strict=False)]
-    sample = event.sample if event.sample.startswith("sample ") else f"`{event.sample}`"
-    return f"{sample}{' in a batch' * trial.in_batch}: {', and then '.join(faults) or 'no fault struck'}"
+    if trial.swaps:
+        faults = [f"it came after {_named(event.other_sample)}"]
+    return f"{_named(event.sample)}{trial.situation}: {', and then '.join(faults) or 'no fault struck'}"
+
+
+def _named(sample: str) -> str:
+    return sample if sample.startswith("sample ") else f"`{sample}`"
 
 
 def account(event: TrialEnded) -> str:
@@ -53,23 +58,56 @@ def repeated_writes(event: TrialEnded) -> list[str]:
     return [target for target in usual if reached[target] > usual[target] and _OFFSET_COMMIT not in target]
 
 
-def stale_reads(event: TrialEnded) -> list[tuple[str, str]]:
-    """Return each read before the fault with the first later operation that changes the same table, key or route."""
-    since = event.hits[0]
-    held = next((other for other in event.operations if other.action), None)
-    later = [other for other in event.operations if (other.at > since or other is held) and other.is_change]
-    pairs = []
-    for read in (other for other in event.operations if other.at < since and not other.is_change):
-        change = next((other for other in later if other.server == read.server and _share_data(read, other)), None)
-        if change is not None:
-            pairs.append((target_of(read), target_of(change)))
-    return pairs
+def is_half_done(event: TrialEnded) -> bool:
+    """Return whether a single input has had a lasting write before the fault, by which the program may know it."""
+    earlier = (other for other in _lasting(event.operations) if other.at < event.hits[0] and not other.action)
+    return len(event.episodes) == 1 and any(_OFFSET_COMMIT not in other.label for other in earlier)
+
+
+def held_operation(event: TrialEnded) -> SeenOperation | None:
+    """Return the first operation that a fault has taken."""
+    return next((other for other in event.operations if other.action), None)
+
+
+def stale_read(event: TrialEnded) -> SeenOperation | None:
+    """Return a read before the held operation, whose table, key or route was changed since then.
+
+    One of the same data as the held operation is preferred. Before an insert, an update that finds no row reads too.
+    """
+    held = held_operation(event)
+    if held is None:
+        return None
+    changes = [other for other in event.operations if other.at >= held.at and other.is_change]
+    earlier = [other for other in event.operations if other.at < held.at]
+    reads = [other for other in earlier if not other.is_change] or (earlier if is_insert(held) else [])
+    stale = [read for read in reads if any(_share_data(read, change) for change in changes)]
+    return max(reversed(stale), key=lambda read: _share_data(read, held), default=None)
+
+
+def _resting_on(read: SeenOperation, event: TrialEnded) -> SeenOperation:
+    """Return the held operation, or the later one of its server that changes what was read."""
+    held = held_operation(event)
+    assert held is not None
+    changes = (other for other in event.operations if other.at >= held.at and other.is_change)
+    return next((other for other in changes if other.server == held.server and _share_data(other, read)), held)
+
+
+def is_insert(operation: SeenOperation) -> bool:
+    """Return whether an operation adds a row or a document."""
+    return operation.label.startswith(trials.INSERTS)
+
+
+def overtaking_write(event: TrialEnded) -> SeenOperation | None:
+    """Return a change of the same data that has reached its server while the held one waited."""
+    held = held_operation(event)
+    if held is None or not event.moments:
+        return None
+    meanwhile = (other for other in event.operations if held.at < other.at < event.moments[-1].at and other.is_change)
+    return next((other for other in meanwhile if _share_data(other, held)), None)
 
 
 def _share_data(one: SeenOperation, other: SeenOperation) -> bool:
-    """A label ends with the tables, the key or the route of its operation."""
-    names = [set(operation.label.rpartition(" ")[2].split("+")) for operation in (one, other)]
-    return not names[0].isdisjoint(names[1])
+    return one.server == other.server and trials.share_data(one.label, other.label)
 
 
 def _reached(event: TrialEnded) -> Counter[str]:
@@ -100,7 +138,12 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
         "keep-refusing": f"{own} failed {_times_refused(event)}{after}",
         "terminate": f"it got SIGTERM while {own} kept failing{after}",
         "take-over": f"a second instance took over{after}, while {own} waited",
-        "overlap": f"another episode ran{after}, while {own} waited",
+        "overlap": f"{_named(event.other_sample) if event.other_sample else 'another episode'} ran{after}, "
+        f"while {own} waited",
+        "delay": f"{own} was slow, and {_named(event.other_sample)} was in the same batch",
+        "interrupt": f"it got SIGTERM while {own} was under way",
+        "restart-without": f"it was restarted while {strike.target} could not be reached",
+        "rebalance-without": f"it got its partitions again while {strike.target} could not be reached",
     }[strike.kind]
 
 
@@ -115,9 +158,12 @@ def _killed_at(event: TrialEnded, hit_at: float) -> float:
 
 def _sequel(event: TrialEnded) -> Iterator[str]:
     last = trials.parse(event.trial).strikes[len(event.hits) - 1]
-    if last.kind == "overlap" and (stale := stale_reads(event)):
-        read, change = stale[-1]
-        yield f"So `{change}` followed a `{read}` that was out of date."
+    if last.kind == "overlap" and (read := stale_read(event)):
+        yield f"So `{target_of(_resting_on(read, event))}` followed a `{target_of(read)}` that was out of date."
+        return
+    if last.kind == "delay":
+        if write := overtaking_write(event):
+            yield f"Another `{target_of(write)}` overtook it."
         return
     since = _killed_at(event, event.hits[-1]) if last.kind.startswith("kill") else event.hits[-1]
     earlier = [other for other in event.operations if other.at < since and other.action in _REACHING]

@@ -39,13 +39,13 @@ def decided(outcome: Outcome, events: Events, promises: Promises) -> Outcome:
 
 def twin_of(trial: Trial) -> Trial | None:
     """Return the trial that loses the request whose response a trial loses; None if it does something else."""
-    [strike, *others] = trial.strikes
-    if others or trial.in_batch or strike.kind != "lose-response":
+    if len(trial.strikes) != 1 or trial.in_batch or trial.first_kind != "lose-response":
         return None
-    return trial._replace(strikes=(strike._replace(kind="lose-request"),))
+    return trial._replace(strikes=(trial.strikes[0]._replace(kind="lose-request"),))
 
 
 def _unfinished(outcome: Outcome, ended: list[TrialEnded], promises: Promises) -> Iterator[int]:
+    ended = [event for event in ended if trials.parse(event.trial).strikes]
     differences = grouped((copy.episode, difference) for copy, difference in outcome.damages)
     by_trial = {event.trial: differences.get(event.episodes[0], []) for event in ended}
     for event in ended:

@@ -56,6 +56,7 @@ consumer.subscribe(["orders"])
 while True:
     record = consumer.poll(0.1)
     if record is not None and not record.error():
-        take_with_retries(json.loads(record.value()))
+        with suppress(TypeError, ValueError):  # a tombstone, or a poison record
+            take_with_retries(json.loads(record.value()))
         with suppress(KafkaException):
             consumer.commit(asynchronous=False)

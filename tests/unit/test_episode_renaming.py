@@ -25,7 +25,7 @@ from onceproof.run.episodes import commit_pace
 from onceproof.run.episodes.commit_pace import CommitPace
 from onceproof.suite.drafting.experiment.candidates import Candidates, fits_columns
 from onceproof.workloads.episodes.script import Script
-from onceproof.workloads.episodes.sender import Sender
+from onceproof.workloads.episodes.sender import Route, Sender
 from onceproof.workloads.processes.destinations import murmur2
 
 FIRST = 312_000_000
@@ -182,7 +182,7 @@ def test_an_episode_stays_in_its_home_if_one_of_its_keys_does_not_hash_there():
     script = Script(Renaming(steps, [("in", "key")], FIRST), [topic.source])
     sender = Sender(script, {"in": topic}, committed=lambda _: 0, finished=lambda _: None, timestamp_ms=1)
     for episode in range(200):
-        sender.begin(Copy(episode=episode, length=10, mode="burst"), home=-1)
+        sender.begin(Copy(episode=episode, length=10, mode="burst"), Route(home=-1))
     sender.advance(patience_s=0)
     assert 0.98 < topic.partitions.count(3) / len(topic.partitions) < 1
 

@@ -29,7 +29,7 @@ def marked(operations):
         ('insert into shop."Orders" values ($1) on conflict (id) do update set n = 1', ["INSERT INTO Orders*"]),
         ("/* app */ UPDATE ONLY stock SET n = (SELECT 1 FROM other)", ["UPDATE stock*"]),
         ("INSERT IGNORE seen VALUES ('a; DELETE FROM b')", ["INSERT INTO seen*"]),
-        ("SELECT extract(year FROM at), (SELECT 1) FROM orders FOR UPDATE", ["SELECT FROM orders"]),
+        ("SELECT extract(year FROM at), (SELECT 1) FROM orders FOR UPDATE", ["SELECT FOR UPDATE FROM orders"]),
         ("SELECT EXISTS (SELECT 1 FROM inbox)", ["SELECT FROM inbox"]),
         ("SELECT n FROM (SELECT n FROM stock) AS s", ["SELECT FROM stock"]),
         (

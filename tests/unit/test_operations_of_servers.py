@@ -3,6 +3,7 @@
 import http.client
 import http.server
 import socket
+import subprocess
 import threading
 from contextlib import ExitStack, closing
 from http import HTTPStatus
@@ -16,6 +17,7 @@ from mysql.connector import errorcode
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from onceproof.harness.artifacts import jars, java
 from onceproof.harness.base import listening
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.failures import Failures
@@ -28,7 +30,7 @@ from tests.unit.test_dependency_kinds import PROVIDED
 pytestmark = pytest.mark.long
 TRICKY = "it's; \\' DELETE FROM s3cret --"
 OF_AN_ORDER = [
-    ("SELECT FROM orders", False),
+    ("SELECT FOR UPDATE FROM orders", False),
     ("INSERT INTO orders", False),
     ("INSERT INTO outbox", False),
     ("COMMIT of orders+outbox", True),
@@ -173,12 +175,6 @@ def test_a_server_without_a_kind_gets_an_operation_for_each_request(start):
     assert server.take() == [("a request of under 64 bytes", True), ("a request of under 256 bytes", True)]
 
 
-_REFUSED_STATEMENTS = pytest.mark.parametrize(
-    ("label", "autocommit"),
-    [("INSERT INTO orders", True), ("INSERT INTO orders", False), ("COMMIT of orders", False)],
-)
-
-
 def insert_order(connection):
     connection.cursor().execute("INSERT INTO orders VALUES (%s)", [17])
     connection.commit()
@@ -192,7 +188,56 @@ def orders_after_a_retry(connection):
     return cursor.fetchall()
 
 
-@_REFUSED_STATEMENTS
+@pytest.mark.parametrize("values", [None, [7]], ids=["simple protocol", "extended protocol"])
+def test_postgresql_fails_a_statement_of_a_transaction_and_keeps_its_connection(start, values):
+    server = start("postgresql")
+    with psycopg.connect(host="127.0.0.1", port=server.port, user="clerk", dbname="books") as connection:
+        connection.execute("CREATE TABLE orders (id int); CREATE TABLE outbox (id int)")
+        connection.commit()
+        server.refuse("INSERT INTO outbox")
+        insert = "INSERT INTO outbox VALUES (%s)" if values else "INSERT INTO outbox VALUES (7)"
+        connection.execute("INSERT INTO orders VALUES (7)")
+        with pytest.raises(psycopg.errors.DeadlockDetected):
+            connection.execute(insert, values)
+        connection.commit()
+        connection.execute(insert, values)
+        counts = connection.execute("SELECT (SELECT count(*) FROM orders), (SELECT count(*) FROM outbox)").fetchone()
+    assert counts == (0, 1)
+
+
+RETRIES_ONCE = """
+public class RetriesOnce {
+    public static void main(String[] arguments) throws Exception {
+        var connection = java.sql.DriverManager.getConnection(arguments[0]);
+        connection.createStatement().execute("CREATE TABLE orders (id int)");
+        connection.setAutoCommit(false);
+        var insert = connection.prepareStatement("INSERT INTO orders VALUES (?)");
+        insert.setInt(1, 7);
+        try {
+            insert.execute();
+        } catch (java.sql.SQLException error) {
+            System.out.println(error.getSQLState());
+            connection.rollback();
+        }
+        insert.execute();
+        connection.commit();
+    }
+}
+"""
+
+
+def test_so_it_does_for_a_driver_that_sends_begin_with_the_first_statement(start, tmp_path):
+    server = start("postgresql")
+    server.refuse("INSERT INTO orders")
+    (source := tmp_path / "RetriesOnce.java").write_text(RETRIES_ONCE)
+    url = f"jdbc:postgresql://127.0.0.1:{server.port}/books?user=clerk&sslmode=disable"
+    command = [java.program(), "-cp", jars.jdbc()[0], source, url]
+    assert subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout == "40P01\n"
+    labels = [label for label, _ in server.take()][-4:]
+    assert labels == ["INSERT INTO orders", "ROLLBACK of orders", "INSERT INTO orders", "COMMIT of orders"]
+
+
+@pytest.mark.parametrize(("label", "autocommit"), [("INSERT INTO orders", True), ("COMMIT of orders", False)])
 def test_postgresql_refuses_as_in_a_shutdown(start, label, autocommit):
     server = start("postgresql")
     login = {"host": "127.0.0.1", "port": server.port, "user": "clerk", "dbname": "books"}

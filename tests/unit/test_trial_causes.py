@@ -60,3 +60,58 @@ def test_a_wrong_total_is_not_blamed_on_a_trial_after_which_it_was_only_late():
     late = trial_ended(f"1: refuse {PAY}", f"{PAY}* -> answer", totals=["stock"])
     wrong = trial_ended(f"1: take over before {PAY}", f"{PAY}* -> hold", totals=["stock"], episodes=[2])
     assert trial_causes.Trials(Events([late, wrong])).of((None, STOCK)) == wrong
+
+
+ROW = Effect("profiles", "", "{}")
+READ = "SELECT FROM profiles"
+
+
+def without(step):
+    return Difference(output="profiles", cls="wrong-aggregate", missing=(ROW,), happened="dropped", steps=(step,))
+
+
+@pytest.mark.parametrize(
+    ("operations", "difference", "cause", "advice"),
+    [
+        ([READ, "UPDATE profiles*"], without(1), "lost-update", "Let the server compute"),
+        ([READ, "UPDATE profiles*"], without(0), "lost-update", "The write that came second has had no effect"),
+        (["SELECT FOR UPDATE FROM profiles", "UPDATE profiles*"], without(1), "lost-update", "The lock of SELECT"),
+        ([READ, "INSERT INTO profiles*"], without(0), "check-before-insert", "When the insert meets a row"),
+        ([READ, "INSERT INTO profiles*"], without(1), "lost-update", "Let the server compute"),
+        (
+            ["UPDATE profiles*", "INSERT INTO profiles*"],
+            Difference(output="profiles", cls="duplicate", extra=(ROW,)),
+            "check-before-insert",
+            "Give the table a unique key",
+        ),
+    ],
+)
+def test_the_advice_for_two_steps_leaves_out_what_the_program_does_already(operations, difference, cause, advice):
+    first, held = operations
+    name = f"1 with 2: overlap before {held.rstrip('*')}"
+    found = trial_causes.cause_of(trial_ended(name, first, f"{held} -> hold", first, held), difference)
+    assert found.name == cause
+    assert found.advice.startswith(advice)
+
+
+@pytest.mark.parametrize(
+    ("trial", "operations", "difference", "cause"),
+    [
+        ("1 with 2: swap", [], LOST, "depends-on-order"),
+        ("1 with 2: delay UPDATE a", ["UPDATE a* -> hold", "UPDATE a*"], without(1), "older-value-wins"),
+        ("1 with 2: delay UPDATE a", ["UPDATE a* -> hold"], without(0), "damaged-in-trial"),
+        ("1 in a batch with a tombstone: no fault", [f"{COMMIT}*"], LOST, "batch-dropped-at-record"),
+        (f"1 in a batch with a poison record: refuse {PAY}", [f"{PAY}* -> answer"], LOST, "commit-past-odd-record"),
+        (f"1 in a batch: SIGTERM during {PAY}", [f"{PAY}* -> hold", f"{COMMIT}*"], LOST, "commit-ahead-of-outputs"),
+        (f"1: SIGTERM while refusing {PAY}", [f"{PAY}* -> answer", f"{COMMIT}*"], LOST, "commit-ahead-of-outputs"),
+        (f"1: SIGTERM while refusing {PAY}", ["UPDATE seen*", f"{PAY}* -> answer"], LOST, "gap-between-writes"),
+    ],
+)
+def test_the_cause_of_two_things_at_once(trial, operations, difference, cause):
+    event = trial_ended(trial, *operations, usual=[PAY, COMMIT], other_sample="sample 2")
+    assert trial_causes.cause_of(event, difference).name == cause
+
+
+def test_other_amounts_after_a_start_during_an_outage_are_a_lost_state():
+    event = trial_ended("1: restart without the leaders of totals", f"{PAY}*", usual=[PAY], hits=[0.5])
+    assert trial_causes.cause_of(event, Difference(output="totals", cls="wrong-aggregate")).name == "state-lost"

@@ -25,6 +25,14 @@ KILL = "1: kill before COMMIT of orders"
             "7: lose the request api: POST /v1/:id; kill before UPDATE orders #2",
             Trial(6, (Strike("lose-request", "api: POST /v1/:id"), Strike("kill-before", "UPDATE orders", 2))),
         ),
+        ("1 with 4: swap", Trial(0, (), other=3)),
+        ("4 with 1: overlap before UPDATE a", Trial(3, (Strike("overlap", "UPDATE a"),), other=0)),
+        ("1 with 3: delay UPDATE a", Trial(0, (Strike("delay", "UPDATE a"),), other=2)),
+        ("2 in a batch with a tombstone: no fault", Trial(1, (), in_batch=True, odd="tombstone")),
+        (
+            "2 in a batch with a poison record: SIGTERM during UPDATE a",
+            Trial(1, (Strike("interrupt", "UPDATE a"),), in_batch=True, odd="poison"),
+        ),
     ],
 )
 def test_a_name_and_its_trial(name, trial):
@@ -35,7 +43,8 @@ def test_a_name_and_its_trial(name, trial):
 @pytest.mark.parametrize("kind", get_args(Kind))
 def test_each_fault_survives_its_name(kind):
     targets = ["EndTxn (commit)", "cache: a request of under 1,024 bytes", "INSERT INTO Aufträge", "UPDATE refuse"]
-    made = [Trial(2, (Strike(kind, target, nth),)) for target in targets for nth in (1, 3)]
+    other = 3 if kind == "delay" else None
+    made = [Trial(2, (Strike(kind, target, nth),), other=other) for target in targets for nth in (1, 3)]
     assert [trials.parse(trial.name) for trial in made] == made
 
 
@@ -126,3 +135,23 @@ def test_a_program_that_sends_no_writes_to_any_server_has_no_sweep(position, tab
     loaded = scenario.parse({"name": "a", "about": "b", **OF_EPISODES, "app": app, **tables}, where="app.toml")
     [sweep] = (case for case in plans.every(loaded) if case.sweeps)
     assert bool(sweep.skipped) == is_skipped
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "1: swap",
+        "1: no fault",
+        "1 in a batch: no fault",
+        "1: delay UPDATE a",
+        "3 with 1: swap",
+        "1 with 1: swap",
+        "1 with 2: kill before UPDATE a",
+        "1 with 2 in a batch: swap",
+        "1 in a batch: restart without database",
+        "1: restart without database; kill before UPDATE a",
+    ],
+)
+def test_a_pair_that_no_sweep_would_try_is_refused(name):
+    with pytest.raises(ValueError, match="allowed: "):
+        trials.parse(name)

@@ -45,7 +45,7 @@ def by_output(facts: Facts) -> dict[str, EpisodeOutputs]:
         row for path in facts.ledger_files for row in pq.read_table(path).to_pylist() if row["offset"] is not None
     )
     inputs = {row["number"]: provenance.packed_place(row["partition"], row["offset"]) for row in ledger}
-    for copy in run.copy_table:
+    for copy in (copy for copy in run.copy_table if copy.mode != "paired"):
         own = zip(effects.of(copy.episode), effects.places.get(copy.episode, ()), strict=True)
         places = grouped(own)
         judged = differences.get(copy.episode, ())

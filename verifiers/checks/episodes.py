@@ -25,6 +25,7 @@ from onceproof.verifiers.evidence.episodes import StoredEpisodes
 from onceproof.verifiers.evidence.trial_causes import Trials
 
 CLAIM = "each copy of the samples has the effects that the samples have without faults"
+_OF_PAIRS = {"either-end": "may end differently in each order", "ordered": "are neither swapped nor overlapped"}
 
 
 def _judge(tables: Tables) -> Judged:
@@ -108,6 +109,11 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
         run.standard, run.promises, summary.tables, repeats_a_key=summary.repeats_a_key
     ):
         yield Limit(kind="blind-spot", says=says)
+    for says in blind_spots.of_swaps(run.outcome.swaps, run.standard, run.promises):
+        yield Limit(kind="blind-spot", says=says)
+    for rule, says in _OF_PAIRS.items():
+        if pairs := [pair.name for pair, own in run.promises.pairs.items() if own == rule]:
+            yield Limit(kind="waiver", says=f"samples {words.listed(pairs)} {says}")
     if listed := [number - 1 for number in scenario.episodes.without_effect]:
         yield Limit(kind="waiver", says=f"{words.of_samples(listed)} may cause nothing")
     for name, output in scenario.outputs.items():

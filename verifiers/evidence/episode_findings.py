@@ -10,14 +10,15 @@ from math import inf
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes import amounts, words
+from onceproof.harness.episodes import amounts, pair_ends, words
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Class, Difference
 from onceproof.harness.episodes.finality import Damage
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.model.applications.effects import Pair
 from onceproof.harness.model.stores.store_traits import SQL
-from onceproof.harness.record.events import FaultBegins, FaultHealed, TrialEnded
+from onceproof.harness.record.events import FaultBegins, FaultHealed, PairedEpisodeEnded, TrialEnded
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Happened, InputRange
 from onceproof.verifiers.evidence import episode_calls, trial_causes
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
@@ -33,7 +34,12 @@ _SAYS: Mapping[Class, str] = {
     "reordered": "episodes have the records of a key of {} in another order than without faults",
     "phantom": "episodes have effects in {} of a request that was rejected, or whose rows were never committed",
 }
-_MODES = {"burst": "in one burst", "paced": "step by step", "spread": "step by step, over several partitions"}
+_MODES = {
+    "burst": "in one burst",
+    "paced": "step by step",
+    "spread": "step by step, over several partitions",
+    "paired": "step by step, in this order",
+}
 _ROWS_MAX = 12
 _UNDER_WAY_S = 2.0  # by which a call may have begun before the fault that hits it
 
@@ -47,7 +53,7 @@ def of_outcome(tables: Tables, episodes: StoredEpisodes, proved: Outcome) -> lis
     of_totals = grouped(((difference.output, difference.cls), difference) for difference in proved.shared)
     return [
         *(teller.finding(damages) for _, damages in sorted(of_episodes.items())),
-        *(_of_totals(tables, teller.trials, differences) for differences in of_totals.values()),
+        *(_of_totals(tables, teller.trials, differences, proved.shared) for differences in of_totals.values()),
     ]
 
 
@@ -56,8 +62,13 @@ def nowhere(tables: Tables, output: str, where: str) -> Sample:
     return {"topic": tables.topic(output), "partition": -1, "offset": -1, "where": where}
 
 
-def _of_totals(tables: Tables, trials: Trials, differences: Sequence[SharedDifference]) -> Finding:
+def _of_totals(
+    tables: Tables, trials: Trials, differences: Sequence[SharedDifference], every: Sequence[SharedDifference]
+) -> Finding:
+    """Steps may move an amount both ways, so only the number of rows shows that inputs were repeated."""
     first = differences[0]
+    has_more_rows = any((total.output, total.cls) == (first.output, "duplicate") for total in every)
+    sample = nowhere(tables, first.output, "its shared effects") | ({"happened": "repeated"} if has_more_rows else {})
     trial = trials.of((None, first))
     faults = words.listed(event.fault for event in tables.events.of(FaultBegins)) or "none"
     when = f"All episodes share these totals, so no single one can be named. The faults of the run: {faults}."
@@ -72,9 +83,29 @@ def _of_totals(tables: Tables, trials: Trials, differences: Sequence[SharedDiffe
         cls=first.cls,
         count=len(differences),
         says=f"totals of {first.output} have not moved by the same step for each episode",
-        samples=[{**nowhere(tables, first.output, "its shared effects"), "episode": told, **_key_of(trial)}],
+        samples=[{**sample, "episode": told, **_key_of(trial)}],
         cause=trial_causes.cause_of(trial, first) if trial else None,
     )
+
+
+def _by_amounts(difference: Difference) -> Happened | None:
+    """Return what would have moved only the positive amounts of some effects, and all of them in one direction."""
+    if amounts.without_amounts(difference.missing) != amounts.without_amounts(difference.extra):
+        return None
+    if any(amount < 0 for effect in difference.missing for amount in effect.amounts.values()):
+        return None
+    directions = {moved > 0 for moved in amounts.moves(difference.missing, difference.extra).values()}
+    return None if len(directions) != 1 else "repeated" if True in directions else "dropped"
+
+
+def _of_pair(paired: PairedEpisodeEnded, where: str) -> str:
+    pair = Pair(*paired.pair)
+    if paired.how == "serial":
+        return f"episodes end with other effects in {where} if samples {pair.name} come in the other order"
+    says = f"episodes end with effects in {where} that samples {pair.name} do not have one after the other"
+    if paired.how == "batch":
+        return says
+    return f'{says}; if these can never come at once, set "{pair.name}" = "ordered" in [episodes.pairs]'
 
 
 def _key_of(trial: TrialEnded | None) -> Sample:
@@ -99,6 +130,7 @@ class _Teller:
         self._standard = episodes.standard
         self._stored = episodes.summary.tables
         self._samples = episodes.summary.samples
+        self._paired = episodes.paired
         self._differences = grouped((copy.episode, difference) for copy, difference in episodes.outcome.damages)
         self._inputs = episodes.inputs({copy.episode for copy, _ in damages}) if damages else {}
         healed = {event.fault: event.at for event in tables.events.of(FaultHealed)}
@@ -109,10 +141,11 @@ class _Teller:
     def finding(self, damages: Sequence[Damage]) -> Finding:
         first = damages[0][1]
         ranges = [*self._ranges(damages, "dropped"), *self._ranges(damages, "repeated")]
-        listed = sorted(damages, key=lambda damage: (not damage[1].steps, damage[0].episode))[
-            : self._tables.samples_max
-        ]
-        says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
+        listed = sorted(damages, key=self._likeliest_first)[: self._tables.samples_max]
+        where = words.listed(words.waivers_for(first)) if first.fields else first.output
+        says = _SAYS[first.cls].format(where)
+        if paired := self._paired.get(damages[0][0].episode):
+            says = _of_pair(paired, where)
         if first.is_repeat and set(amounts.moves(first.missing, first.extra).values()) == {len(first.steps)}:
             says += "; if such a field only counts writes, as a version does, add it to [effects.waive]"
         if first.cls == "lost" and first.extra and first.output not in self._standard.reads:  # its row still waits
@@ -133,11 +166,32 @@ class _Teller:
             reproduced=len({copy.episode for copy, difference in damages if difference.steps}),
         )
 
+    def _likeliest_first(self, damage: Damage) -> tuple[bool, bool, int]:
+        """An episode of a trial has its operations, and so shows the cause best."""
+        copy, difference = damage
+        return self.trials.of(damage) is None, not difference.steps, copy.episode
+
+    def _order_of(self, copy: Copy) -> Sequence[int]:
+        return self._paired[copy.episode].order if copy.episode in self._paired else range(copy.length)
+
     def _has_left_nothing(self, copy: Copy) -> bool:
         """Return whether the first damaged step of an episode has no effect at all."""
+        if copy.episode in self._paired:
+            return False
         differences = self._differences[copy.episode]
         step = min((step for difference in differences for step in difference.steps), default=copy.length - 1)
         return episode_calls.has_left_nothing(self._standard, copy, step, differences)
+
+    def _superseded(self, copy: Copy, difference: Difference) -> int | None:
+        """Return the earlier step whose row or record an episode has, if it lacks that of a later one with its key."""
+        keys = {effect[:2] for effect in difference.missing if effect.key}
+        if difference.happened != "dropped" or not difference.steps or copy.episode in self._paired:
+            return None
+        for step in reversed(range(difference.steps[0])):
+            written = {effect for effect in self._standard.added_by(step) if effect[:2] in keys}
+            if written and not (difference.extra and written.isdisjoint(difference.extra)):
+                return step
+        return None
 
     def _first_program(self, copy: Copy) -> str:
         pipeline = self._tables.pipeline
@@ -145,13 +199,17 @@ class _Teller:
         return episode_calls.first_program(pipeline, differences, has_left_nothing=self._has_left_nothing(copy))
 
     def _sample(self, copy: Copy, difference: Difference, *, is_told: bool) -> Sample:
-        _, index, offset = self._inputs[copy.episode, next(iter(difference.steps), copy.length - 1)]
+        _, index, offset = self._inputs[copy.episode, next(iter(difference.steps), self._order_of(copy)[-1])]
         sample = nowhere(self._tables, difference.output, f"episode {copy.episode}")
         sample["input"] = self._tables.input_place(index, offset)
+        if (superseded := self._superseded(copy, difference)) is not None:
+            sample["superseded"] = self._tables.input_place(*self._inputs[copy.episode, superseded][1:])
+        if not difference.steps and (happened := difference.happened or _by_amounts(difference)):
+            sample["happened"] = happened
         if is_told:
             others = [other for other in self._differences[copy.episode] if other != difference]
             source, _ = self._tables.pipeline.source_at(index)
-            if source.traits.called and source.kind != SQL:
+            if source.traits.called and source.kind != SQL and copy.episode not in self._paired:
                 differing = {other.output for other in (difference, *others)}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
                 sample["request"]["left_nothing"] = self._has_left_nothing(copy)
@@ -165,7 +223,7 @@ class _Teller:
             if trial := self.trials.of((copy, difference)):
                 sample |= _key_of(trial)
             sample["episode"] = {
-                "steps": [self._step(copy, step, difference) for step in range(copy.length)],
+                "steps": [self._step(copy, step, difference) for step in self._order_of(copy)],
                 "faults": _in_trial(trial) if trial else f"{sent} {self._when(copy)}",
                 "effects": [row for told in (difference, *others) for row in words.side_by_side(told)][:_ROWS_MAX],
             }
@@ -175,7 +233,10 @@ class _Teller:
         _, index, offset = self._inputs[copy.episode, step]
         source, partition = self._tables.pipeline.source_at(index)
         place = f"partition {partition}, offset {offset}"
-        if source.traits.called:
+        if source.traits.called and copy.episode in self._paired:
+            status = pair_ends.status_of(self._paired[copy.episode], step)
+            place = f"answered with {status}" if status else "no response"
+        elif source.traits.called:
             place = "" if step in self._standard.reading_steps else episode_calls.outcome_of(copy, step)
         return [
             str(step + 1),

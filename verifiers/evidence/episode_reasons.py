@@ -31,6 +31,24 @@ _REASONS: Mapping[Doubt | Objection, Reason] = {
         code="episodes-differ-without-faults",
         says=f"episodes differ without any fault{{batching}}; {_WITHOUT_FAULTS}",
     ),
+    "not-repeated": Reason(
+        kind="indeterminate",
+        code="steps-without-order",
+        says="no trial has done that again, and it may be a late effect of samples that were sent in another order; "
+        "raise settle_s in [episodes] if the program takes such steps up later",
+    ),
+    "mixed-orders": Reason(
+        kind="indeterminate",
+        code="steps-without-order",
+        says="each field is as in one order of the two samples, but the whole is as in neither, since the first one "
+        "had written before the second began; if that is harmless, add {waivers} to [effects.waive]",
+    ),
+    "history": Reason(
+        kind="indeterminate",
+        code="steps-without-order",
+        says="all that has a key ends alike in both orders, so this may be a history of changes, which rightly lacks "
+        "one that came too late; if so, add {waivers} to [effects.waive], or let that pair have either end",
+    ),
     "varies": Reason(
         kind="indeterminate",
         code="episodes-differ-without-faults",

@@ -20,7 +20,7 @@ from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.suspects import Comparison
-from onceproof.harness.record.events import OddRecordsSent
+from onceproof.harness.record.events import OddRecordsSent, PairedEpisodeEnded
 from onceproof.harness.record.tables import COPIES
 from onceproof.verifiers.evidence import episode_comparison
 from onceproof.verifiers.evidence.cached import cached
@@ -97,7 +97,16 @@ class StoredEpisodes:
         """Return the number, the partition index and the offset of each step of some episodes, by episode and step."""
         placed = _steps(self._of_episodes(self._copies, episodes)).join(self._tables.expected_inputs, "number")
         columns = ("episode", "step", "number", "partition", "offset")
-        return {(row[0], row[1]): (row[2], row[3], row[4]) for row in each_row(placed.select(*columns))}
+        return {
+            (episode, self.paired[episode].order[place] if episode in self.paired else place): (number, index, offset)
+            for episode, place, number, index, offset in each_row(placed.select(*columns))
+        }
+
+    @cached_property
+    def paired(self) -> dict[int, PairedEpisodeEnded]:
+        """The episodes whose steps had an order of their own, by their numbers."""
+        events = () if self._is_control else self._tables.events.of(PairedEpisodeEnded)
+        return {event.episode: event for event in events}
 
     def _outcome(self, unprocessed: Collection[int], odd_records: int) -> Outcome:
         control = None if self._is_control else of_control(self._tables)
@@ -109,6 +118,7 @@ class StoredEpisodes:
             suspects=self.suspects,
             unprocessed=unprocessed,
             odd_records=odd_records,
+            paired=list(self.paired.values()),
         )
 
     def _unprocessed(self) -> set[int]:

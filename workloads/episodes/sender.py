@@ -12,7 +12,7 @@ from functools import partial
 from itertools import pairwise
 from math import inf
 from types import MappingProxyType
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from onceproof.harness.episodes import words
 from onceproof.harness.episodes.copies import Copy
@@ -33,6 +33,20 @@ _NO_LIMITS: Limits = MappingProxyType({})
 _PARTITIONS_TRIED = 4
 _FAILURES_MAX = 5
 _UNPROVEN_WAIT_S = 1.0  # before a step on another partition, if the program commits no offsets
+
+
+class Route(NamedTuple):
+    """How an episode differs from the usual: the `order` of its steps, and the partition `home` for its records.
+
+    The steps in `apart` go to other partitions.
+    """
+
+    order: Sequence[int] = ()
+    home: int | None = None
+    apart: Mapping[int, int] = MappingProxyType({})
+
+
+USUAL_ROUTE = Route()
 
 
 class Input(Protocol):
@@ -57,7 +71,12 @@ class _Open:
     places: list[Place]
     session: Session
     offsets: dict[int, int | None] = field(default_factory=dict)
-    is_calling: bool = False
+    calls: int = 0
+
+    @property
+    def is_calling(self) -> bool:
+        """Whether a call has not ended."""
+        return self.calls > 0
 
     @property
     def has_steps_left(self) -> bool:
@@ -105,6 +124,7 @@ class Sender:
         self._finished = finished
         self._timestamp_ms = timestamp_ms
         self._open: list[_Open] = []
+        self._last_sent: tuple[_Open, int] | None = None
         self.sent = 0
         self.resendings: list[Resending] = []
 
@@ -113,18 +133,18 @@ class Sender:
         """How many episodes have steps left."""
         return len(self._open)
 
-    def begin(self, copy: Copy, order: Sequence[int] | None = None, home: int | None = None) -> list[int]:
-        """Add an episode, perhaps with its steps in another `order`. Return a list that gets their statuses, or 0.
+    def begin(self, copy: Copy, route: Route = USUAL_ROUTE) -> list[int]:
+        """Add an episode, and return a list that gets the statuses of its steps, or 0.
 
-        Its records go to the partition `home`. Without that, one is drawn. A key may have no token for it, and each
-        change of partition costs a commit interval, so the next partitions are then tried too.
+        Without a `home`, a partition is drawn. A key may have no token for it, and each change of partition costs a
+        commit interval, so the next partitions are then tried too.
         """
-        order = order or range(copy.length)
+        order = route.order or range(copy.length)
         statuses: list[int] = []
         tried = []
-        for shift in range(_PARTITIONS_TRIED if home is None else 1):
+        for shift in range(_PARTITIONS_TRIED if route.home is None else 1):
             variants: dict[int, int] = {}
-            places = list(self._place_steps(copy, order, variants, home, shift))
+            places = list(self._place_steps(copy, route._replace(order=order), variants, shift))
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
             if self._responses is not None:
                 session.responses = self._responses
@@ -170,6 +190,11 @@ class Sender:
                     resending.offer(partial(self._resend, episode))
         self._close(lambda episode: not (episode.has_steps_left or episode.is_calling))
 
+    def repeat_last_record(self) -> None:
+        """Send the last step again, which must have been a record."""
+        assert self._last_sent is not None
+        self._send_record(*self._last_sent, lambda _: None)
+
     def cut_short(self) -> None:
         """End each episode with the steps that it has. No call may be under way."""
         self._close(lambda _: True)
@@ -181,20 +206,19 @@ class Sender:
             copy.length = len(copy.numbers)
             self._finished(copy)
 
-    def _place_steps(
-        self, copy: Copy, order: Sequence[int], variants: dict[int, int], home: int | None, shift: int
-    ) -> Iterator[Place]:
+    def _place_steps(self, copy: Copy, route: Route, variants: dict[int, int], shift: int) -> Iterator[Place]:
         """Yield the partition of each step, and note in `variants` the tokens that make its key hash there."""
         dice = random.Random(copy.episode)
-        home = (dice.getrandbits(30) if home is None else home) + shift
-        for step, slots in ((self._steps[index], self._key_slots[index]) for index in order):
+        home = (dice.getrandbits(30) if route.home is None else route.home) + shift
+        for index in route.order:
+            step = self._steps[index]
             if step.call is not None:
                 yield step.source, 0
                 continue
             partitions = self._inputs[step.source].source["partitions"]
             is_spread = copy.mode == "spread" and step.record["key"] is not None
-            partition = wanted = (dice.getrandbits(30) if is_spread else home) % partitions
-            free = [slot for slot in slots if slot not in variants]
+            partition = wanted = (dice.getrandbits(30) if is_spread else route.apart.get(index, home)) % partitions
+            free = [slot for slot in self._key_slots[index] if slot not in variants]
             for variant in range(VARIANTS if free else 1):
                 variants.update(dict.fromkeys(free, variant))
                 key = self._script.key(step, copy.episode, variants)
@@ -206,7 +230,7 @@ class Sender:
     def _is_due(self, episode: _Open, now: float, pause_s: float, patience_s: float) -> bool:
         copy = episode.copy
         step = len(copy.numbers)
-        if not step:
+        if not step or copy.mode == "paired":
             return True
         waited_s = now - copy.ended
         if episode.is_calling or (copy.mode != "burst" and waited_s <= pause_s):
@@ -227,16 +251,20 @@ class Sender:
 
     def _resend(self, episode: _Open, placed: Placed) -> int:
         """Send the last steps that share a partition again. Earlier ones could overtake them."""
-        name, partition = episode.places[-1]
-        elsewhere = (step for step, place in enumerate(episode.places) if place != (name, partition))
+        elsewhere = (step for step, place in enumerate(episode.places) if place != episode.places[-1])
         steps = range(max(elsewhere, default=-1) + 1, len(episode.places))
-        target = self._inputs[name]
         for step in steps:
-            record = self._script.record(
-                self._sample(episode, step), episode.copy.episode, episode.variants, target.sent
-            )
-            target.send(record, partition, self._timestamp_of(target, step), placed)
+            self._send_record(episode, step, placed)
         return len(steps)
+
+    def _send_record(self, episode: _Open, step: int, placed: Placed) -> None:
+        """A step has the timestamp of its sample, also if it comes in another order."""
+        name, partition = episode.places[step]
+        target = self._inputs[name]
+        record = self._script.record(self._sample(episode, step), episode.copy.episode, episode.variants, target.sent)
+        sample = episode.order[step] if episode.copy.mode == "paired" else step
+        target.send(record, partition, self._timestamp_of(target, sample), placed)
+        self._last_sent = episode, step
 
     def _send(self, episode: _Open, now: float) -> None:
         copy = episode.copy
@@ -245,9 +273,7 @@ class Sender:
         target = self._inputs[name]
         number = target.source["first_number"] + target.sent
         if name not in self._called:
-            record = self._script.record(self._sample(episode, step), copy.episode, episode.variants, target.sent)
-            placed = partial(episode.offsets.__setitem__, step)
-            target.send(record, partition, self._timestamp_of(target, step), placed)
+            self._send_record(episode, step, partial(episode.offsets.__setitem__, step))
         elif not self._call(episode, step):
             return
         copy.numbers.append(number)
@@ -266,7 +292,7 @@ class Sender:
     def _call(self, episode: _Open, step: int) -> bool:
         """Begin a call, or else end the episode before it."""
         copy = episode.copy
-        turn = copy.episode + (step if copy.mode == "spread" else 0)
+        turn = copy.episode + (step if copy.mode in ("spread", "paired") else 0)
         sample = self._sample(episode, step)
         try:
             self._called[sample.source].call(sample, episode.session, turn, partial(self._on_result, episode, step))
@@ -274,7 +300,7 @@ class Sender:
             self._note_failure(sample, f"it needs {error}, which that response does not have")
             copy.length = step
             return False
-        episode.is_calling = True
+        episode.calls += 1
         return True
 
     def _on_result(self, episode: _Open, step: int, result: Result) -> None:
@@ -282,13 +308,15 @@ class Sender:
         sample = self._sample(episode, step)
         call = sample.call
         assert call is not None
-        episode.is_calling = False
+        episode.calls -= 1
         copy.ended = time.monotonic()
         self.last_reply = result.reply
         copy.retried |= result.is_retried
         episode.statuses[step] = result.reply.status
         self._note_reads(episode)
-        if call.only_reads:
+        if copy.mode == "paired" and result.ending == "unknown":
+            episode.statuses[step] = 0
+        if call.only_reads or copy.mode == "paired":  # which goes on, since a rejection may be due to its order
             return
         if result.ending:
             self._note_failure(sample, result.reply.says)

@@ -153,6 +153,12 @@ class Stream:
         self._destination.write_to(partition, record, timestamp_ms, stored)
         self.sent += 1
 
+    def send_odd(self, command: Mapping[str, Any], number: int, partition: int, timestamp_ms: int) -> OddRecords:
+        """Send one tombstone or poison record now. The result has its place once it is acknowledged."""
+        odd = OddRecords({**command, "records": 1}, self.source, self._load)
+        self._write_odd(odd, number, odd.record(number, self._load.record(self.sent)), timestamp_ms, partition)
+        return odd
+
     def enter(self, record: load.Record) -> Callable[[bool], None]:
         """Take a call as the next input, and return what must be told whether it was acknowledged."""
         stored = partial(self._entered(self.sent, record, time.time_ns() // 1_000_000), 0, self.sent)
@@ -188,9 +194,13 @@ class Stream:
         else:
             number = next(self._odd_numbers)
             record = odd.record(number, record)
-        stored = self._entered(number, record, timestamp_ms, kept=in_place or odd.own_keys)
-        topic.write_to(partition, record, timestamp_ms, partial(odd.stored, stored))
+        self._write_odd(odd, number, record, timestamp_ms, partition)
         return in_place
+
+    def _write_odd(self, odd: OddRecords, number: int, record: load.Record, timestamp_ms: int, partition: int) -> None:
+        assert isinstance(self._destination, Topic)
+        stored = self._entered(number, record, timestamp_ms, kept=odd.form == "null-key" or odd.own_keys)
+        self._destination.write_to(partition, record, timestamp_ms, partial(odd.stored, stored))
 
     def _entered(self, number: int, record: load.Record, timestamp_ms: int, *, kept: bool = True) -> Stored:
         """Keep the content of an input, and return what enters it in the ledger when it is stored."""

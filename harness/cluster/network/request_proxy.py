@@ -75,8 +75,8 @@ class Wire:
 
         The rule matches requests whose client id begins with `client`. `requests` is the number of requests it applies
         to, or 0 for all until `release`. `delay_ms` is the delay of the action `delay`, and `answer` has the keys of
-        the action `answer` (Rule.java). With `topics`, names and ids, it matches only a Produce or a commit for
-        one of them. It lets `skip` matching requests pass first.
+        the action `answer` (Rule.java). With `topics`, names and ids, it matches only a request for one of
+        them. It lets `skip` matching requests pass first.
         """
         self._do(
             do="rule",

@@ -7,10 +7,11 @@ import threading
 import time
 from collections.abc import Callable
 
-from onceproof.harness.base.forwarding import Answered, Direction, Listener, Refused
+from onceproof.harness.base.forwarding import Answered, Direction, Listener, Refused, Replaced
 from onceproof.harness.context.operations.coarse import CoarseReader
 from onceproof.harness.context.operations.operation import (
     FailingStatements,
+    FailingTransactions,
     Operation,
     OperationReader,
     Recorded,
@@ -38,6 +39,7 @@ class Tap:
         self._on_operation = on_operation
         self._lock = threading.Lock()
         self._traps: list[Trap] = []
+        self._outage: Trap | None = None
         self.requests = 0
 
     def set(self, trap: Trap) -> Trap:
@@ -46,6 +48,10 @@ class Tap:
             self._traps = [*(other for other in self._traps if not other.ended.is_set()), trap]
         return trap
 
+    def begin_outage(self, trap: Trap) -> None:
+        """Close each connection at its next bytes, also a new one, until a trap ends. Each time is a hit of it."""
+        self._outage = trap
+
     def new_listener(self, worker: int | None = None) -> Listener:
         """Return what takes the bytes of a new connection, which is that of a `worker` if that is known."""
         if self._new_reader is None:
@@ -53,6 +59,8 @@ class Tap:
         connection = _Connection(self._new_reader(), worker, self._take)
 
         def listen(direction: Direction, data: bytes) -> None:
+            if self._outage is not None and self._outage.hit(worker):
+                raise ConnectionAbortedError
             self._count(direction, data)
             connection.listen(direction, data)
 
@@ -119,6 +127,8 @@ class _Connection:
         is_one_statement = len(operations) == 1 and operations[0].is_uncommitted
         if is_one_statement and isinstance(self._reader, FailingStatements):
             raise Answered(self._reader.statement_error())
+        if is_one_statement and isinstance(self._reader, FailingTransactions) and self._reader.failing_request():
+            raise Replaced(self._reader.failing_request())
         if isinstance(self._reader, Refusing):
             raise Refused(self._reader.refusal())
 

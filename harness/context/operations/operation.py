@@ -66,5 +66,14 @@ class FailingStatements(Protocol):
         ...
 
 
+@runtime_checkable
+class FailingTransactions(Protocol):
+    """A reader whose server can be made to fail a transaction at one of its operations, and keep the connection."""
+
+    def failing_request(self) -> bytes:
+        """Return a request that does so in place of the last one; nothing if that cannot be replaced."""
+        ...
+
+
 class UnreadableProtocol(ValueError):
     """The bytes are encrypted, compressed, or of another protocol."""

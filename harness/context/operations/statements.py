@@ -10,6 +10,7 @@ from typing import Literal, NamedTuple
 
 from onceproof.harness.episodes.sql import tokens
 from onceproof.harness.episodes.sql.tokens import SqlError, Token
+from onceproof.harness.model.plans.trials import LOCKING_READ
 
 Control = Literal["begin", "commit", "prepare", "commit-prepared", "rollback", "autocommit-on", "autocommit-off"]
 _CONTROLS: dict[str, Control] = {  # by the words with which a statement begins; the first that fits counts
@@ -113,7 +114,9 @@ def _query(words: Sequence[Token]) -> Statement:
     name, is_function = named[0]
     if is_function:
         return Statement("read", f"SELECT {name}()", _shape(words))
-    return Statement("read", f"SELECT FROM {name}".strip(), _shape(words)) if place else Statement("other")
+    locks = ("FOR", "UPDATE") in pairwise(word.keyword for word in words)
+    label = f"{LOCKING_READ if locks else 'SELECT'} FROM {name}".strip()
+    return Statement("read", label, _shape(words)) if place else Statement("other")
 
 
 def _places_of_columns(words: Sequence[Token]) -> Iterator[int]:

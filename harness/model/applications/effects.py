@@ -8,13 +8,17 @@ complete = true
 
 [episodes]
 without_effect = [5, 10]
+
+[episodes.pairs]
+"1 and 3" = "same-end"
 """
 
+import re
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
-from typing import Annotated
+from typing import Annotated, Literal, NamedTuple
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
 from onceproof.harness.model.spec import Extended, Strict
 
@@ -23,6 +27,31 @@ FIRST_ID_MIN = 100_000_000
 FIRST_ID_MAX = 700_000_000
 _Line = Annotated[str, Field(min_length=1, max_length=2_000, pattern=r"^[^\x00-\x1f{}]*$")]
 _Sentence = Annotated[str, Field(min_length=1, max_length=2_000)]
+PairRule = Literal["same-end", "either-end", "ordered"]
+_PAIR = re.compile(r"([1-9][0-9]{0,3}) and ([1-9][0-9]{0,3})")
+
+
+class Pair(NamedTuple):
+    """Two steps of an episode, counted from 0."""
+
+    earlier: int
+    later: int
+
+    @classmethod
+    def parse(cls, name: str) -> "Pair":
+        """Return the pair of a name. Raises ValueError."""
+        numbers = _PAIR.fullmatch(name)
+        if numbers is None or int(numbers[1]) >= int(numbers[2]):
+            raise ValueError('allowed: the numbers of two samples with the lower one first, as in "1 and 3"')
+        return cls(int(numbers[1]) - 1, int(numbers[2]) - 1)
+
+    @property
+    def name(self) -> str:
+        """Its key in `[episodes.pairs]`."""
+        return f"{self.earlier + 1} and {self.later + 1}"
+
+
+_PairName = Annotated[str, AfterValidator(lambda name: Pair.parse(name).name)]
 
 
 class EffectsSpec(Strict):
@@ -63,6 +92,11 @@ class EpisodesSpec(Extended):
       any text. Little else is known of such an episode, so state `invariants` too.
     - `invariants`: Spark SQL queries by name, each of which must return no row when the application is at rest. Each
       table and topic is a view, in whose name any character but a letter or a digit becomes `_`.
+    - `pairs`: what holds for two samples that Kafka does not keep in order, as in `"1 and 3" = "same-end"`. With
+      `same-end`, the program must end alike whichever comes first, also if they have one key. With `either-end`, each
+      order may have its own end. With `ordered`, the later one never comes before the earlier one is done, so the sweep
+      neither swaps nor overlaps them. If two samples are not listed and their orders end differently, the verdict names
+      that as a blind spot.
     - `first_id`: the number from which the new ids count. By default it differs in each run. Set it to the `first_id`
       in a run's `tables/episodes/standard.json` to send exactly the ids of that run again.
     """
@@ -77,7 +111,8 @@ class EpisodesSpec(Extended):
         default={}, max_length=50
     )
     invariants: dict[_Line, Annotated[str, Field(min_length=1, max_length=20_000)]] = Field(default={}, max_length=50)
-    _later_keys = ("endings", "invariants", "fresh_timestamps", "always_finishes")
+    pairs: dict[_PairName, PairRule] = Field(default={}, max_length=200)
+    _later_keys = ("endings", "invariants", "fresh_timestamps", "always_finishes", "pairs")
 
 
 def is_waived(waivers: Iterable[str], output: str, field: str = "") -> bool:

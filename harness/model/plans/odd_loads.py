@@ -30,6 +30,14 @@ def ids_in_keys(pipeline: Pipeline, source: Source) -> bool:
     return any(_reads_key(each) for each in selectors if each is not None)
 
 
+def identities(pipeline: Pipeline, name: str) -> dict[str, object]:
+    """Return where the inputs of a source have their ids, which an odd record must not take from another one."""
+    source = next(source for source in pipeline.sources if source.name == name)
+    selectors = [source.id, *(sink.input for sink in pipeline.sinks)]
+    headers = [selector.text for selector in selectors if selector and selector.kind == "header"]
+    return {"own_keys": ids_in_keys(pipeline, source), "id_headers": headers}
+
+
 def _reads_key(selector: Selector) -> bool:
     return selector.kind == "key" or (selector.kind == "sql" and bool(re.search(r"(?i)\bkey\b", selector.text)))
 

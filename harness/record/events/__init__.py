@@ -137,7 +137,15 @@ from onceproof.harness.record.events.of_the_run import (
     Stalled,
     WorkloadFailed,
 )
-from onceproof.harness.record.events.of_trials import CalmEpisodesEnded, Moment, SeenOperation, SweepEnded, TrialEnded
+from onceproof.harness.record.events.of_trials import (
+    CalmEpisodesEnded,
+    Moment,
+    PairedEpisodeEnded,
+    SeenOperation,
+    SweepEnded,
+    TotalMove,
+    TrialEnded,
+)
 
 __all__ = [
     "Aged",
@@ -209,6 +217,7 @@ __all__ = [
     "Outcome",
     "OutputMaintained",
     "OutputsDisturbed",
+    "PairedEpisodeEnded",
     "PartitionsAdded",
     "PortMoved",
     "PositionReset",
@@ -242,6 +251,7 @@ __all__ = [
     "StoreCommitSent",
     "SweepEnded",
     "TopicRecreated",
+    "TotalMove",
     "ToxiproxyRestarted",
     "TrialEnded",
     "Unflushed",

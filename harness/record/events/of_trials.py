@@ -1,6 +1,6 @@
 """The events of the sweep, which puts a fault at each operation of a sample."""
 
-from typing import ClassVar
+from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
@@ -45,13 +45,15 @@ class TrialEnded(FaultEvent):
     `operations` are those that it has had now, and `hits` says when each fault struck. `missed` says why one did not.
     `totals` are the outputs whose shared totals have moved otherwise than the episodes explain. It `differs` if
     these or the episodes did so at that time, or the program has not recovered. It `is_as_killed` if the effects of the
-    episode have not changed between the last kill and the end of the step.
+    episode have not changed between the last kill and the end of the step. `other_sample` names the second step of a
+    pair.
     """
 
     kind: ClassVar = "trial-ended"
     trial: str
     episodes: list[int]
     sample: str
+    other_sample: str = ""
     ids: dict[str, str]
     usual: list[str]
     operations: list[SeenOperation]
@@ -61,6 +63,35 @@ class TrialEnded(FaultEvent):
     differs: bool = False
     is_as_killed: bool = False
     totals: list[str] = Field(default_factory=list)
+
+
+class TotalMove(BaseModel):
+    """By what `amount` a shared total has moved. The other keys are those of its effect, and the path of its field."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
+    output: str
+    key: str
+    content: str
+    path: str
+    amount: str
+
+
+class PairedEpisodeEnded(FaultEvent):
+    """The sweep has sent an `episode` with the steps in `order`, to try a `pair` of them. Steps count from 0.
+
+    `how` says how the two came: `serial`, so that each was done before the next; in one `batch`; or `overlapped`, so
+    that one waited at a write while the other ran. It is `interleaved` if the one that waited had written before.
+    `statuses` has that of each call in the same order, 0 if its outcome is unknown, and null for a record.
+    `moves` is what the episode has done to the shared totals.
+    """
+
+    kind: ClassVar = "paired-episode-ended"
+    episode: int
+    pair: list[int]
+    order: list[int]
+    how: Literal["serial", "batch", "overlapped", "interleaved"]
+    statuses: list[int | None]
+    moves: list[TotalMove] = Field(default_factory=list)
 
 
 class CalmEpisodesEnded(FaultEvent):

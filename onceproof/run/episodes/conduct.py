@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from onceproof.harness.base.deadlines import coded
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
@@ -25,9 +25,10 @@ from onceproof.harness.episodes.finality import Passing
 from onceproof.harness.episodes.histories import History
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.standard import Standard
+from onceproof.harness.model.plans import odd_loads
 from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
-from onceproof.harness.record.events import WorkloadFailed
+from onceproof.harness.record.events import OddRecordsSent, WorkloadFailed
 from onceproof.run import rest
 from onceproof.run.episodes import control, outputs
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
@@ -94,7 +95,7 @@ class EpisodeConduct:
         """Return the consumer groups that commit offsets of a source."""
         pipeline = self._context.names.pipeline
         reading = (stage for stage in pipeline.stages if source in stage.reads and not stage.share)
-        return [stage.group for stage in reading] if pipeline.claim.commits_offsets else []
+        return [stage.group_of(source) for stage in reading] if pipeline.claim.commits_offsets else []
 
     def check(self) -> None:
         """Raise the failure of the instances, if there is one."""
@@ -145,6 +146,12 @@ class EpisodeConduct:
         assert self._own_rig is not None and self._standard is not None
         self._own_rig.usual_statuses = self._standard.statuses
         return self._own_rig
+
+    def send_odd(self, fault: str, form: Literal["tombstone", "poison"], source: str, partition: int) -> None:
+        """Send such a record through `own_rig`, after a step of that source. Raises HarnessError."""
+        command = {"fault": fault, "form": form, **odd_loads.identities(self._context.names.pipeline, source)}
+        places = self.own_rig().send_odd(source, partition, command)
+        self._context.note(OddRecordsSent(fault=fault, topic=source, form=form, places=places))
 
     @property
     def partitions(self) -> int:

@@ -1,7 +1,7 @@
 """Measure the standard, and the ends of other histories. A run and the trial of `init` both do it here.
 
     the histories    if a doubt has asked for some
-    the beginnings   side by side, each in a burst
+    the beginnings   each in a burst, and side by side unless they have calls
     the whole one    alone, with one step at a time; each look must confirm a beginning
     two more         with one step at a time, if a look has not
 
@@ -24,6 +24,7 @@ from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.standard import Moments
 from onceproof.run.episodes.rig import Look, Rig
+from onceproof.workloads.episodes.sender import Route
 
 _GLANCE_S = 0.05
 _UNSEEN_S = 0.3  # for a step that leaves nothing of its own
@@ -53,7 +54,8 @@ class Measuring:
         by_episode = dict(enumerate(histories, self.first_free))
         self.first_free += len(histories)
         copies = [Copy(episode=number, length=len(steps), mode="burst") for number, (steps, _) in by_episode.items()]
-        send = self._rig.begin(self._renaming, copies, {number: steps for number, (steps, _) in by_episode.items()})
+        routes = {number: Route(history.steps) for number, history in by_episode.items()}
+        send = self._rig.begin(self._renaming, copies, routes)
         for sent in range(1, max(history.awaited for history in histories) + 1):
             send({number: min(sent, history.awaited) for number, history in by_episode.items()})
             self._rig.settle(self._quiet_s)
@@ -110,6 +112,8 @@ class Measuring:
         send = self._rig.begin(self._renaming, copies)
         again: list[Look] = []
         for sent in range(1, self._steps + 1):
+            if self._has_calls:  # two calls that meet may be rejected
+                send({numbers[0]: sent, numbers[1]: sent - 1})
             send(dict.fromkeys(numbers, sent))
             again.append(self._await(numbers, sent, patience_s, earlier=again[-1] if again else ()))
         self._rig.refuse_failures()

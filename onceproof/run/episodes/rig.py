@@ -4,6 +4,7 @@ import math
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -16,6 +17,8 @@ from onceproof.harness.episodes.copies import EMPTY, Copy, Mode, beginnings
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.model.pipelines.numbering import ODD
+from onceproof.harness.record.events import PairedEpisodeEnded
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
@@ -23,7 +26,7 @@ from onceproof.workloads.episodes.called_input import CalledInput, usual_statuse
 from onceproof.workloads.episodes.caller import Reply
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
-from onceproof.workloads.episodes.sender import Limits, Sender
+from onceproof.workloads.episodes.sender import USUAL_ROUTE, Limits, Route, Sender
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
 
@@ -35,6 +38,8 @@ _AFTER_COMMIT_S = 0.4
 _PAUSE_MIN_S = 0.7
 _PAUSE_MARGIN_S = 1.5
 _LOOK_EVERY_S = 0.1
+_SINGLY_S = 10.0
+_FIRST_ODD = ODD + 10**6  # above those of the generator
 _RESTLESS_AFTER = 3  # times the quiet time
 
 
@@ -104,6 +109,7 @@ class Rig:
         self._streams: dict[str, Stream] = {}
         self._responses: dict[tuple[str, int], Any] = {}
         self._news: News | None = None
+        self._odd_numbers = count(_FIRST_ODD)
 
     def can_send(self, renaming: Renaming) -> bool:
         """Return whether the renamed samples fit the formats of their inputs, as a renamed enum does not."""
@@ -117,18 +123,43 @@ class Rig:
         """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError."""
         self.begin(renaming, copies)({})
 
-    def begin(
-        self,
-        renaming: Renaming,
-        copies: Sequence[Copy],
-        orders: Mapping[int, Sequence[int]] | None = None,
-        homes: Mapping[int, int | None] | None = None,
-    ) -> Callable[[Limits], None]:
-        """Return what sends episodes as `send` does, but only up to some steps.
+    def send_without_conflicts(self, renaming: Renaming, copies: Sequence[Copy]) -> None:
+        """Do as `send` does, but with the calls of one episode after those of the other, unless that takes long.
 
-        Some may have `orders` of their own, and `homes`, which are the partitions for their records.
+        A program may rightly reject a call that meets another one, and that must not be taken for its usual response.
         """
-        return partial(self._send, renaming, copies, self._new_sender(renaming, copies, orders=orders, homes=homes))
+        deadline = time.monotonic() + (_SINGLY_S if any(step.call for step in renaming.steps) else 0)
+        send = self.begin(renaming, copies)
+        limits = {copy.episode: 0 for copy in copies}
+        while limits and time.monotonic() < deadline:
+            del limits[next(iter(limits))]
+            send(limits)
+        send({})
+
+    def begin(
+        self, renaming: Renaming, copies: Sequence[Copy], routes: Mapping[int, Route] | None = None
+    ) -> Callable[[Limits], None]:
+        """Return what sends episodes as `send` does, but only up to some steps. Some may have `routes` of their own."""
+        return partial(self._send, renaming, copies, self._new_sender(renaming, copies, routes=routes))
+
+    def send_odd(self, source: str, partition: int, command: Mapping[str, Any]) -> list[tuple[int, int]]:
+        """Send a tombstone or a poison record, as `OddRecords` takes it, and return its place. Raises HarnessError."""
+        odd = self._streams[source].send_odd(command, next(self._odd_numbers), partition, self.timestamp_ms)
+        self._producer.flush(_DEADLINE_S)
+        if not odd.places:
+            raise HarnessError(f"the brokers have not acknowledged a {odd.form} record")
+        return odd.places
+
+    def paired_episode(self, renaming: Renaming, episode: int, order: Sequence[int], **keys: Any) -> PairedEpisodeEnded:
+        """Return the event of an episode that has had the steps in `order`, as far as they were sent."""
+        sent = list(zip(order, self.statuses[episode], strict=False))
+        statuses = [status if renaming.steps[step].call else None for step, status in sent]
+        return PairedEpisodeEnded(episode=episode, order=[step for step, _ in sent], statuses=statuses, **keys)
+
+    def repeat_last_record(self) -> None:
+        """Send the last step again. A further step must follow it."""
+        assert self._sender is not None
+        self._sender.repeat_last_record()
 
     def send_alone(self, step: Step, index: int, first_id: int) -> None:
         """Send a sample as it is, as the step `index` of the samples. It may refer to the earlier ones."""
@@ -144,7 +175,7 @@ class Rig:
 
     def send_beginnings(self, renaming: Renaming, mode: Mode) -> None:
         """Send the episodes with the first step, with the first two, and so on."""
-        self.send(renaming, beginnings(len(renaming.steps), mode))
+        self.send_without_conflicts(renaming, beginnings(len(renaming.steps), mode))
 
     def refuse_failures(self) -> None:
         """Raise WorkloadError if one of the last episodes that were sent has ended early."""
@@ -157,8 +188,7 @@ class Rig:
         copies: Sequence[Copy],
         first_step: int = 0,
         responses: dict[tuple[str, int], Any] | None = None,
-        orders: Mapping[int, Sequence[int]] | None = None,
-        homes: Mapping[int, int | None] | None = None,
+        routes: Mapping[int, Route] | None = None,
     ) -> Sender:
         """Return a sender that has begun these episodes, with the timestamps of the steps from `first_step` on."""
         script = Script(renaming, self._sources)
@@ -181,8 +211,7 @@ class Rig:
             responses=responses,
         )
         for copy in copies:
-            order = (orders or {}).get(copy.episode)
-            self.statuses[copy.episode] = sender.begin(copy, order, (homes or {}).get(copy.episode))
+            self.statuses[copy.episode] = sender.begin(copy, (routes or {}).get(copy.episode, USUAL_ROUTE))
             self.variants[copy.episode] = sender.latest_variants
         self._sender = sender
         return sender

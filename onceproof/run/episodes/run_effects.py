@@ -7,11 +7,12 @@ import tempfile
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from decimal import Decimal
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.episodes import copies, copy_table, evidence, outcome, suspects, unfinished, untouched
+from onceproof.harness.episodes import copies, copy_table, evidence, outcome, shared, suspects, unfinished, untouched
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.copy_table import CopyTable
 from onceproof.harness.episodes.effect import Effect
@@ -22,10 +23,11 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.secrecy import Secrecy
+from onceproof.harness.episodes.shared import Total
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.episodes.suspects import Comparison
 from onceproof.harness.model.pipelines.numbering import STRIDE
-from onceproof.harness.record.events import Finished, OddRecordsSent
+from onceproof.harness.record.events import Finished, OddRecordsSent, PairedEpisodeEnded
 from onceproof.harness.record.spool import Spool
 from onceproof.run.episodes.backdrop import Backdrop
 from onceproof.run.episodes.mirrors import Mirrors
@@ -123,6 +125,11 @@ class RunEffects:
     def of_episode(self, episode: int, look: Look) -> Sequence[Effect]:
         """Return the effects of the latest episode in a look."""
         return self._read(look, episode + 1).of(episode)
+
+    def totals(self, look: Look) -> dict[Total, Decimal]:
+        """Return the shared totals in a look."""
+        effects = self._read(look, self.episodes)
+        return shared.totals(effects.shared.items(), self._promises, effects.tables)
 
     def _read(self, look: Look, episodes: int) -> Effects:
         """A wait asks about the same look again and again."""
@@ -272,5 +279,6 @@ class RunEffects:
             suspects=compared.suspects,
             unprocessed=unprocessed,
             odd_records=sum(len(event.places) for event in events.of(OddRecordsSent)),
+            paired=events.of(PairedEpisodeEnded),
         )
         return unfinished.decided(found, events, self._promises)

@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
 
@@ -12,11 +11,12 @@ from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.context.operations.operation import Operation, Recorded
 from onceproof.harness.context.operations.trap import Action, Hit, Trap
 from onceproof.harness.episodes.effect import Effect
-from onceproof.harness.model.plans.trials import STOPPING, Kind, Strike, Trial
-from onceproof.run.sweep.bench import GLANCE_S, Bench, Sending
-from onceproof.run.sweep.crew import Crew
+from onceproof.harness.model.plans.trials import OUTAGES, SIGTERMS, STOPPING, Kind, Strike, Trial
+from onceproof.run.sweep.bench import GLANCE_S, Sending
+from onceproof.run.sweep.crew import await_at_most
 from onceproof.run.sweep.kinds import SampleKind
-from onceproof.run.sweep.operations import Operations, can_be_refused, target_of
+from onceproof.run.sweep.operations import can_be_refused, target_of
+from onceproof.run.sweep.tools import Tools
 
 BATCH_EPISODES = 3
 _ACTIONS: Mapping[Kind, Action] = {
@@ -29,9 +29,14 @@ _ACTIONS: Mapping[Kind, Action] = {
     "terminate": "answer",
     "take-over": "hold",
     "overlap": "hold",
+    "delay": "hold",
+    "interrupt": "hold",
+    "restart-without": "withhold",
+    "rebalance-without": "withhold",
 }
 _EVERY_S = 0.005
 _GRACE_S = 2.0  # between SIGTERM and SIGKILL
+_SIGNAL_S = 0.2
 _BLOCKED_S = 1.0  # without an operation, after which a successor is done, or waits for a lock
 _GAP_MAX_S = 1.5
 _TIMER_MARGIN_S = 0.5
@@ -44,20 +49,6 @@ class DiffersWithoutFault(Exception):
     """The steps before the fault have not had their usual effects."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class Tools:
-    """What the trials of one sweep work with. `fault` is its id, and `check` raises if the run must end."""
-
-    fault: str
-    bench: Bench
-    crew: Crew
-    operations: Operations
-    quiet_s: float
-    commit_interval_s: float
-    patience_s: Callable[[], float]
-    check: Callable[[], None]
-
-
 class Attempt:
     """A trial at a kind of sample. `operations` are those of its step, and `is_as_killed` is as in its event."""
 
@@ -66,7 +57,7 @@ class Attempt:
         self._kind = kind
         self._trial = trial
         self._traps = [self._new_trap(strike) for strike in trial.strikes]
-        self._pause_s = min(_GAP_MAX_S, 2 * GLANCE_S + _longest_pause_s(kind.operations))
+        self._pause_s = pause_s(kind.operations)
         self.sending = self._begin()
         self.operations: list[Recorded] = []
         self.is_as_killed = False
@@ -98,7 +89,8 @@ class Attempt:
         self._tools.crew.begin_trial()
         try:
             self._send_under_faults()
-            bench.await_effects(self.sending, step + 1, self._gap_s, needs_commits=bool(self._trial.strikes))
+            is_disturbed = bool(self._trial.strikes or self._trial.odd)
+            bench.await_effects(self.sending, step + 1, self._gap_s, needs_commits=is_disturbed)
             self.is_as_killed = self._at_kill is not None and self._at_kill == bench.effects_of(self.sending.copies[0])
         finally:
             self._take_operations()
@@ -120,10 +112,11 @@ class Attempt:
     def _adjust_crew(self) -> None:
         """The rebalance comes while nothing is uncommitted, so that it repeats no input."""
         tools = self._tools
-        if self._trial.overlaps == bool(tools.crew.helping):
+        needs_helpers = self._trial.overlaps or self._trial.swaps
+        if needs_helpers == bool(tools.crew.helping) or not tools.crew.has_stopped_spares:
             return
         tools.bench.await_commits()
-        if self._trial.overlaps:
+        if needs_helpers:
             tools.crew.start_helpers()
         else:
             tools.crew.stop_helpers(tools.patience_s)
@@ -132,7 +125,7 @@ class Attempt:
         usual = (recorded for recorded in self._kind.operations if target_of(recorded) == strike.target)
         has_error = all(map(can_be_refused, usual))
         action = _ACTIONS[strike.kind] if has_error or _ACTIONS[strike.kind] != "answer" else "close"
-        lasts = strike.kind in ("keep-refusing", "terminate") or self._awaits_timer(strike)
+        lasts = strike.kind in ("keep-refusing", "terminate", *OUTAGES) or self._awaits_timer(strike)
         return Trap(action=action, skip=strike.nth - 1, lasts=lasts)
 
     def _awaits_timer(self, strike: Strike) -> bool:
@@ -173,7 +166,7 @@ class Attempt:
             label = f"response {reply.status}" if reply.status else f"no response, since {reply.says}"
             self.operations.append(Recorded(reply.at, "", Operation(label, is_write=False)))
 
-    def _await_hit(self, trap: Trap, sent: Future[None]) -> bool:
+    def _await_hit(self, trap: Trap, sent: Future[None] | None = None) -> bool:
         """Return False if the program has come to rest without that operation."""
         tools = self._tools
         busy_at = time.monotonic()
@@ -182,7 +175,7 @@ class Attempt:
             nonlocal busy_at
             if trap.hits:
                 return ""
-            if not sent.done() or tools.crew.away():
+            if (sent and not sent.done()) or tools.crew.away():
                 busy_at = time.monotonic()
             is_in_vain = tools.bench.is_at_rest(busy_at, tools.quiet_s)
             is_restless = time.monotonic() - busy_at > tools.patience_s()
@@ -199,8 +192,8 @@ class Attempt:
             return
         if strike.kind == "keep-refusing":
             self._await_retries(trap)
-        elif strike.kind == "terminate":
-            crew.terminate(senders, _GRACE_S)
+        elif strike.kind in SIGTERMS:
+            crew.terminate(senders, _GRACE_S, meanwhile=partial(self._after_signal, trap))
         elif strike.kind in STOPPING:
             time.sleep(self._pause_s)  # its other threads go on, as they would
             if self._awaits_timer(strike):
@@ -212,25 +205,25 @@ class Attempt:
         if strike.kind in STOPPING:
             crew.start(senders)
 
+    def _after_signal(self, trap: Trap) -> None:
+        """In a backlog the later writes may succeed, and a write that waits goes on once the signal has arrived."""
+        if trap.action == "hold":
+            time.sleep(_SIGNAL_S)
+        if trap.action == "hold" or self._trial.in_batch:
+            self._tools.operations.end_trap(trap)
+
     def _await_retries(self, trap: Trap) -> None:
         """Wait until the program has given up, or has tried more often than a framework does by default."""
-        tools = self._tools
-        first_at = trap.hits[0].at
 
-        def remaining() -> str:
-            is_persistent = len(trap.hits) > _REFUSALS_MAX or time.monotonic() - first_at > _REFUSING_S
-            return "" if is_persistent or tools.bench.is_at_rest(first_at, _BLOCKED_S) else "it tries again"
+        def is_over() -> bool:
+            return len(trap.hits) > _REFUSALS_MAX or self._tools.bench.is_at_rest(trap.hits[0].at, _BLOCKED_S)
 
-        self._until("the retries of a refused write", remaining)
+        self._await_at_most("the retries of a refused write", is_over, _REFUSING_S)
 
     def _await_timer(self) -> None:
         tools = self._tools
-        deadline = time.monotonic() + tools.commit_interval_s + _TIMER_MARGIN_S
-
-        def remaining() -> str:
-            return "" if time.monotonic() > deadline or tools.bench.is_at_rest(0, 0) else "it has a lag"
-
-        self._until("a commit on the program's timer", remaining)
+        is_committed = partial(tools.bench.is_at_rest, 0, 0)
+        self._await_at_most("a commit on the program's timer", is_committed, tools.commit_interval_s + _TIMER_MARGIN_S)
 
     def _take_over(self, trap: Trap) -> None:
         """The paused instance goes on as soon as its successor is done, or makes no progress behind its lock."""
@@ -254,8 +247,7 @@ class Attempt:
     def _await_silence(self, is_ready: Callable[[], bool], *, at_most_s: float) -> None:
         """Wait until something is ready, for so long at most, and then until the operations have stopped."""
         tools = self._tools
-        deadline = time.monotonic() + at_most_s
-        self._until("a second instance", lambda: "" if is_ready() or time.monotonic() > deadline else "it is starting")
+        self._await_at_most("a second instance", is_ready, at_most_s)
         ready_at = time.monotonic()
 
         def remaining() -> str:
@@ -269,7 +261,7 @@ class Attempt:
     def _gap_s(self) -> float:
         """A program that has not yet gone on from the operation of the last fault may only be backing off."""
         self._take_operations()
-        if not self.hits or self._trial.strikes[-1].kind == "kill-after":
+        if not self.hits or self._trial.strikes[-1].kind in ("kill-after", "interrupt"):
             return self._pause_s
         usual = list(map(target_of, self._kind.writes))
         struck = self._trial.strikes[len(self.hits) - 1].target
@@ -280,10 +272,15 @@ class Attempt:
     def _take_operations(self) -> None:
         self.operations = sorted([*self.operations, *self._tools.operations.take_new()], key=lambda other: other.at)
 
+    def _await_at_most(self, what: str, is_over: Callable[[], bool], at_most_s: float) -> bool:
+        return await_at_most(what, is_over, at_most_s, self._tools.check)
+
     def _until(self, what: str, remaining: Callable[[], str], factor: int = 1) -> None:
         tools = self._tools
         until_none(what, remaining, deadline_s=lambda: factor * tools.patience_s(), every_s=_EVERY_S, abort=tools.check)
 
 
-def _longest_pause_s(operations: Sequence[Recorded]) -> float:
-    return max((later.at - earlier.at for earlier, later in pairwise(operations)), default=0.0)
+def pause_s(operations: Sequence[Recorded]) -> float:
+    """Return for how long a program may be silent within a step that usually has these operations."""
+    longest_s = max((later.at - earlier.at for earlier, later in pairwise(operations)), default=0.0)
+    return min(_GAP_MAX_S, 2 * GLANCE_S + longest_s)

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
+from functools import partial
 from itertools import count
 
 from onceproof.harness.base.deadlines import until_none
@@ -17,17 +18,18 @@ from onceproof.harness.episodes.fields import list_fields
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import Total
 from onceproof.harness.episodes.standard import Standard
+from onceproof.harness.model.plans.trials import Odd
 from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.episodes.rig import Look
+from onceproof.run.sweep.crew import await_at_most
 from onceproof.run.sweep.operations import Operations
-from onceproof.workloads.episodes.sender import Limits
+from onceproof.workloads.episodes.sender import Limits, Route
 
 GLANCE_S = 0.04
 _EVERY_S = 0.02
 _LOOK_EVERY_S = 0.1
 _BACK_OFF_MAX_S = 30.0  # after which an input without its effects and without a commit may have been skipped
 _PUSHES_MAX = 5
-_PARTITIONS_APART = (0, 1, -1)
 
 
 @dataclass(frozen=True)
@@ -89,18 +91,28 @@ class Bench:
 
     def begin(self, step: int, episodes: int = 1) -> Sending:
         """Begin episodes that end with a step if they may, so that no later one hides what has become of it."""
-        return self._begin(step, [None] * episodes)
+        return self.begin_at(step, [None] * episodes)
 
-    def begin_apart(self, step: int) -> Sending:
-        """Begin episodes so that two instances each get one, whether they share the partitions by range or in turn."""
-        return self._begin(step, _PARTITIONS_APART)
-
-    def _begin(self, step: int, homes: Sequence[int | None]) -> Sending:
+    def begin_at(self, step: int, homes: Sequence[int | None]) -> Sending:
+        """Do as `begin` does, with an episode on each of these partitions."""
         length = step + 1 if self.standard.allows_short_episodes else self.standard.steps
-        copies = [self.new_copy(length) for _ in homes]
+        return self._begin([self.new_copy(length) for _ in homes], [Route(home=home) for home in homes])
+
+    def begin_paired(self, route: Route) -> Sending:
+        """Begin an episode whose steps wait for nothing but their limit."""
+        return self._begin([replace(self.new_copy(len(route.order)), mode="paired")], [route])
+
+    def _begin(self, copies: Sequence[Copy], routes: Sequence[Route]) -> Sending:
         episodes = [copy.episode for copy in copies]
-        send = self.rig.begin(self._episodes.renaming, copies, homes=dict(zip(episodes, homes, strict=True)))
+        send = self.rig.begin(self._episodes.renaming, copies, dict(zip(episodes, routes, strict=True)))
         return Sending(copies, send, dict.fromkeys(episodes, 0))
+
+    def send_odd(self, fault: str, odd: Odd, step: int, partition: int) -> None:
+        """Send an odd record to the input of a step, which was the last one to be sent. Raises HarnessError."""
+        if odd == "repeat":
+            self.rig.repeat_last_record()
+        elif odd:
+            self._episodes.send_odd(fault, odd, self._episodes.renaming.steps[step].source, partition)
 
     def advance_singly(self, sending: Sending, first: int, last: int) -> bool:
         """Do as `advance` does, but with one episode after the other."""
@@ -154,6 +166,52 @@ class Bench:
         self._has_rested = bool(lacking)
         return not lacking
 
+    def await_rest(self, since: float, pause_s: float) -> None:
+        """Wait until the program `is_done`. Raises DeadlineError."""
+
+        def remaining() -> str:
+            return "" if self.is_done(since, pause_s) else self._away() or "it is still at work"
+
+        self._until("the end of a step", remaining)
+
+    def is_done(self, since: float, pause_s: float) -> bool:
+        """Return whether the program has finished the steps that were sent since a moment, whatever their effects are.
+
+        One that commits on a timer has when it has been at work, and then quiet.
+        """
+        if self._away():
+            return False
+        now = time.monotonic()
+        has_worked = self._operations.busy_at > since
+        silent_s = now - max(since, self._operations.busy_at)
+        is_quiet = silent_s >= self._episodes.quiet_s
+        if has_worked and is_quiet and self._operations.ignores_commits:
+            return True
+        is_silent = is_quiet or (has_worked and silent_s >= pause_s) or now - since > self._restless_s
+        return is_silent and not self._episodes.is_behind()
+
+    def await_agreement(self, sending: Sending) -> bool:
+        """Give paired episodes the quiet time to reach one of their allowed ends, and return whether they have."""
+        episodes = {copy.episode for copy in sending.copies}
+
+        def agree() -> bool:
+            damages = self._episodes.effects.outcome(self._look()).damages
+            return episodes.isdisjoint(copy.episode for copy, _ in damages)
+
+        return await_at_most("late effects of a pair", agree, self._episodes.quiet_s, self._check)
+
+    def totals(self, *, after_quiet: bool = False) -> dict[Total, Decimal]:
+        """Return the shared totals, perhaps once no operation has come for the quiet time."""
+        if not self.standard.shares_rows:
+            return {}
+        if after_quiet:
+            is_quiet = partial(self._is_silent_for, self._episodes.quiet_s)
+            await_at_most("the operations to stop", is_quiet, self._restless_s, self._check)
+        return self._episodes.effects.totals(self._look())
+
+    def _is_silent_for(self, seconds: float) -> bool:
+        return time.monotonic() - self._operations.busy_at > seconds
+
     def await_commits(self) -> None:
         """Wait until the program has no lag. Raises DeadlineError."""
         self._until("a lag of 0", lambda: "it has not committed its inputs" if self._episodes.is_behind() else "")
@@ -187,6 +245,11 @@ class Bench:
     def asks_if_finished(self) -> bool:
         """Whether the effects at a kill may decide anything (`unfinished`), and can be seen without the program."""
         return self._episodes.promises.always_finishes and not self.standard.reads
+
+    @property
+    def has_invariants(self) -> bool:
+        """Whether queries judge all rows, and so also those of an episode that no producer would send."""
+        return self._episodes.promises.has_invariants
 
     def effects_of(self, copy: Copy) -> Sequence[Effect]:
         """Return what an episode has now."""

@@ -7,33 +7,40 @@ not usual, and before one that a later write or acknowledgement has overtaken.
 
 import heapq
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 
 from onceproof.harness.context.operations.operation import SUCCESS, Operation, Recorded
 from onceproof.harness.context.operations.trap import AT_RESPONSE
 from onceproof.harness.model.plans.trials import Kind, Strike, Trial
 from onceproof.run.sweep.kinds import SampleKind
-from onceproof.run.sweep.operations import can_be_refused, target_of
+from onceproof.run.sweep.operations import can_be_refused, occurrences, target_of
 
 _Sent = tuple[str, Operation]
 _RANKS: dict[Kind, int] = {
     "kill-before": 0,
     "kill-after": 0,
+    "delay": 1,
     "lose-response": 1,
-    "refuse": 2,
-    "keep-refusing": 2,
-    "take-over": 4,
-    "overlap": 4,
-    "lose-request": 6,
-    "terminate": 7,
+    "overlap": 2,  # together with the swaps, so that a second instance starts once
+    "refuse": 4,
+    "keep-refusing": 4,
+    "restart-without": 5,
+    "rebalance-without": 5,
+    "take-over": 7,
+    "lose-request": 9,
+    "terminate": 10,
 }
-_RANK_OF_SECOND_FAULTS = 3
-_RANK_OF_READS = 5
-_RANK_OF_BATCHES = 8
-_RANK_OF_VARIANTS = 8
-_LATER_ON_KAFKA = 5  # its clients retry by themselves, so a program hardly notices
-_LATER_IF_MET = 9  # for a fault that the same operation of another kind has met, which is mostly the same code
+_RANK_OF_SWAPS = 3
+_RANK_OF_BACKLOGS = 5
+_RANK_OF_SECOND_FAULTS = 6
+_RANK_OF_READS = 8
+_RANK_OF_BATCHES = 11
+_RANK_OF_VARIANTS = 11
+_RANK_OF_ODD_FAULTS = 100  # before the next odd record, which may stop the program for good
+_RANK_OF_ODD_RECORDS = 101
+_LATER_ON_KAFKA = 6  # its clients retry by themselves, so a program hardly notices
+_LATER_IF_MET = 12  # for a fault that the same operation of another kind has met, which is mostly the same code
 _TAKING_EFFECT = (None, "hold", *AT_RESPONSE)
 _WITH_SECOND_FAULT: tuple[Kind, ...] = ("kill-before", "kill-after", "lose-response", "lose-request", "refuse")
 
@@ -63,11 +70,26 @@ class Choice:
             self._known.add(trial)
             heapq.heappush(self._waiting, (rank, next(self._numbers), trial))
 
+    def add_pairs(self, pairs: Iterable[Trial]) -> None:
+        """Add trials of two steps, or of a fault and a situation."""
+        for trial in pairs:
+            if trial.odd:
+                self.add(trial, _RANK_OF_ODD_FAULTS if trial.strikes else _RANK_OF_ODD_RECORDS)
+            elif trial.has_backlog:
+                self.add(trial, _RANK_OF_BACKLOGS)
+            else:
+                self.add(trial, _RANKS[trial.first_kind] if trial.first_kind else _RANK_OF_SWAPS)
+
+    @property
+    def has_odd_records(self) -> bool:
+        """Whether a trial with one is waiting."""
+        return any(trial.odd for *_, trial in self._waiting)
+
     def add_single_faults(self, kind: SampleKind, *, can_take_over: Sequence[bool]) -> None:
         """Add those of a kind of sample. `can_take_over` says for each of its operations whether that is possible."""
         operations = [recorded for recorded in kind.operations if recorded.server or recorded.worker is not None]
         possible = dict(zip(kind.operations, can_take_over, strict=True))
-        numbers = dict(zip(operations, _occurrences(operations), strict=True))
+        numbers = dict(zip(operations, occurrences(operations), strict=True))
 
         def add(fault: Kind, recorded: Recorded, rank: int | None = None) -> None:
             strike = Strike(fault, target_of(recorded), numbers[recorded])
@@ -102,7 +124,7 @@ class Choice:
     def add_overlaps(self, kind: SampleKind) -> None:
         """Add an overlap at the first change that follows each read on its server, so that the read is then stale."""
         has_read: set[str] = set()
-        for recorded, nth in zip(kind.operations, _occurrences(kind.operations), strict=True):
+        for recorded, nth in zip(kind.operations, occurrences(kind.operations), strict=True):
             if not recorded.operation.is_change:
                 has_read.add(recorded.server)
             elif recorded.server and recorded.server in has_read:
@@ -123,7 +145,7 @@ class Choice:
             return
         later = [recorded for recorded in operations if recorded.at > hit_at]
         earlier = [recorded for recorded in operations if recorded.at <= hit_at]
-        for index, (write, nth) in enumerate(zip(later, _occurrences(later), strict=True)):
+        for index, (write, nth) in enumerate(zip(later, occurrences(later), strict=True)):
             usual = _of_sender(self._usual[trial.step], write)
             before = _of_sender([*earlier, *later[:index]], write)
             surprises = _surprises(_sent(write), before, usual)
@@ -145,14 +167,6 @@ class Choice:
             faults: list[Kind] = ["kill-before", "lose-response"] if recorded.server else ["kill-before"]
             for fault in faults:
                 self.add(Trial(kind.step, (Strike(fault, target, nth),), in_batch=True), _RANK_OF_BATCHES)
-
-
-def _occurrences(operations: Sequence[Recorded]) -> Iterator[int]:
-    """Yield how often the target of each operation has come by then."""
-    seen = Counter[str]()
-    for target in map(target_of, operations):
-        seen[target] += 1
-        yield seen[target]
 
 
 def _first_of_transaction(until_write: Sequence[Recorded]) -> Recorded:

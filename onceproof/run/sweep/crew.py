@@ -15,15 +15,30 @@ from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.record.events import Assigned, Event, Exited, Moment
 from onceproof.run.sweep.operations import Operations
 
-_EVERY_S = 0.02
+_EVERY_S = 0.01
+_LOOK_MAX_S = 60.0
 _STOP_S = 5.0
 _SILENT_START_S = 15.0  # for a program that gives no sign of life
+
+
+def await_at_most(what: str, is_over: Callable[[], bool], at_most_s: float, check: Callable[[], None]) -> bool:
+    """Wait for something that need not happen, and return whether it has. `check` raises if the run must end."""
+    deadline = time.monotonic() + at_most_s
+    has_happened = False
+
+    def remaining() -> str:
+        nonlocal has_happened
+        has_happened = is_over()
+        return "" if has_happened or time.monotonic() > deadline else "it has not happened"
+
+    until_none(what, remaining, deadline_s=at_most_s + _LOOK_MAX_S, every_s=_EVERY_S, abort=check)
+    return has_happened
 
 
 class Crew:
     """Those of a run. `moments` gets what is done to them. `start_s` is the longest that one has taken to be back.
 
-    `helping` are the further instances that run for an overlap.
+    `helping` are the further instances that run for an overlap. `ended_at` is when one has last ended by itself.
     """
 
     def __init__(self, context: FaultContext, operations: Operations, check: Callable[[], None]) -> None:
@@ -43,6 +58,7 @@ class Crew:
         self.helping: list[int] = []
         self.moments: list[Moment] = []
         self.start_s = 1.0
+        self.ended_at = 0.0
         context.history.listen(self._on_event)
 
     def stop_spares(self, deadline_s: Callable[[], float]) -> None:
@@ -55,14 +71,8 @@ class Crew:
         spares = (self._spares_of(stage)[:1] for stage in self._pipeline.stages)
         self.helping = list(chain.from_iterable(spares))
         self.start(self.helping)
-        deadline = time.monotonic() + 2 * self.start_s + _SILENT_START_S
-
-        def remaining() -> str:
-            is_over = all(map(self.is_back, self.helping)) or time.monotonic() > deadline
-            return "" if is_over else "it is starting"
-
-        deadline_s = 2 * (deadline - time.monotonic())
-        until_none("a second instance", remaining, deadline_s=deadline_s, every_s=_EVERY_S, abort=self._check)
+        at_most_s = 2 * self.start_s + _SILENT_START_S
+        await_at_most("a second instance", lambda: all(map(self.is_back, self.helping)), at_most_s, self._check)
 
     def stop_helpers(self, deadline_s: Callable[[], float]) -> None:
         """End `start_helpers`. Raises DeadlineError."""
@@ -111,12 +121,13 @@ class Crew:
                 self._instances.kill(worker)
         recovery.remove_ended(self._context, workers)
 
-    def terminate(self, workers: Sequence[int], grace_s: float) -> None:
+    def terminate(self, workers: Sequence[int], grace_s: float, meanwhile: Callable[[], None] = lambda: None) -> None:
         """Send SIGTERM, and kill those that have not ended in time."""
         for worker in workers:
             self._incarnations.keep_down(worker)
             self.note(f"worker-{worker} gets SIGTERM")
             self._incarnations.leave(worker)
+        meanwhile()
         deadline = time.monotonic() + grace_s
         for worker in workers:
             self._incarnations.process(worker).wait(max(0.0, deadline - time.monotonic()))
@@ -134,6 +145,29 @@ class Crew:
             self._away_since[worker] = time.monotonic()
             self.note(f"worker-{worker} is started")
             self._incarnations.release(worker)
+
+    def expel(self, workers: Sequence[int]) -> None:
+        """Remove running instances from their groups. They are back when they have partitions again."""
+        for worker in workers:
+            if self._pipeline.stage_of(worker).name in self._grouped:
+                self._away_since[worker] = time.monotonic()
+                self.note(f"worker-{worker} is removed from its group")
+                recovery.remove_members(self._context, [worker])
+
+    @property
+    def has_group(self) -> bool:
+        """Whether a consumer group assigns the partitions of some program."""
+        return any(stage.name in self._grouped and not stage.share for stage in self._pipeline.stages)
+
+    def have_other_readers(self, one: tuple[str, int], other: tuple[str, int]) -> bool:
+        """Return whether two partitions of inputs go to different instances. Calls may go to any."""
+        readers = [self._readers(*place) for place in (one, other)]
+        return not all(readers) or readers[0] != readers[1]
+
+    def _readers(self, source: str, partition: int) -> set[int]:
+        place = self._pipeline.location(source), partition
+        held = (item for stage in self._pipeline.stages for item in self._instances.assignments(stage).items())
+        return {worker for worker, places in held if place in places and worker in (*self.running, *self.helping)}
 
     def pause(self, worker: int) -> None:
         """Freeze an instance, and remove it from its group as the end of its session would."""
@@ -212,4 +246,5 @@ class Crew:
         elif isinstance(event, Exited) and event.source.startswith("worker-") and event.worker in self.running:
             self._away_since[event.worker] = event.at
             if event.code > 0:
+                self.ended_at = event.at
                 self.note(f"{event.source} ends")

@@ -56,7 +56,7 @@ def kinds_of(
     kinds = []
     for of_kind in grouped((likeness(step), step) for step in steps).values():
         likeliest_first = sorted(of_kind, key=visibility, reverse=True)
-        for step, *alike in grouped((_form(renaming, step), step) for step in likeliest_first).values():
+        for step, *alike in grouped((form_of(renaming, step), step) for step in likeliest_first).values():
             name = _name(renaming, step, of_kind)
             is_variant = step != likeliest_first[0]
             kinds.append(
@@ -89,7 +89,7 @@ def _name(renaming: Renaming, step: int, alike: Sequence[int]) -> str:
     return min(candidates)[-1] if candidates else f"sample {step + 1}"
 
 
-def _form(renaming: Renaming, step: int) -> frozenset[tuple[str, object]]:
+def form_of(renaming: Renaming, step: int) -> frozenset[tuple[str, object]]:
     """Return the fields of a sample, with the words and flags by which a program may choose what to do."""
     words = _words(renaming, step)
     fields = list_fields(renaming.steps[step].record)

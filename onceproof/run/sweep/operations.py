@@ -5,7 +5,8 @@ A trap for Kafka is a rule of the request proxy, and any other is set at the tap
 
 import threading
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import count
 from typing import Any, TypeVar
@@ -19,13 +20,15 @@ from onceproof.harness.context.operations.operation import Operation, Recorded
 from onceproof.harness.context.operations.trap import AT_RESPONSE, Trap
 from onceproof.harness.model.applications.dependencies import DATABASE
 from onceproof.harness.model.plans import trials
-from onceproof.harness.record.apis import Api
+from onceproof.harness.record.apis import FETCH, AnyApi, Api
 from onceproof.harness.record.events import Event, RequestDropped, RequestMatched, SeenOperation
+from onceproof.harness.record.requests import partition_entries
 from onceproof.run.episodes.outputs import general_name
 
 # The errors that a client may retry: NOT_ENOUGH_REPLICAS and COORDINATOR_LOAD_IN_PROGRESS.
 _ERRORS: Mapping[Api, int] = {"Produce": 19, "OffsetCommit": 14, "TxnOffsetCommit": 14, "EndTxn": 14}
 _APIS: tuple[Api, ...] = (*_ERRORS, "ShareAcknowledge")
+_OF_LEADERS: tuple[AnyApi, ...] = ("ListOffsets", "Fetch")
 Result = TypeVar("Result")
 
 
@@ -53,6 +56,14 @@ def as_seen(recorded: Recorded) -> SeenOperation:
     )
 
 
+def occurrences(operations: Iterable[Recorded]) -> Iterator[int]:
+    """Yield how often the target of each operation has come by then."""
+    seen = Counter[str]()
+    for target in map(target_of, operations):
+        seen[target] += 1
+        yield seen[target]
+
+
 def can_be_refused(recorded: Recorded) -> bool:
     """Return whether an error can take the place of an operation's response."""
     api = recorded.operation.label.partition(" ")[0]
@@ -66,7 +77,8 @@ def _api_of(target: str) -> Api | None:
 class Operations:
     """Those of one run, from before its instances start. `busy_at` is the time of the last one that is not idle.
 
-    It `ignores_commits` of offsets if the program makes them on a timer.
+    It `ignores_commits` of offsets if the program makes them on a timer. `at_start` has the operations that it makes at
+    a start without any work, and `restored` the topics that it reads although they are no inputs of its programs.
     """
 
     def __init__(self, context: FaultContext) -> None:
@@ -78,7 +90,8 @@ class Operations:
         self._recorded: list[Recorded] = []
         self._taking = threading.Lock()
         self._idle: Collection[tuple[str, Operation]] = ()
-        self._at_start: set[tuple[str, Operation]] = set()
+        self.at_start: Collection[Recorded] = ()
+        self.restored: frozenset[str] = frozenset()
         self._rules: dict[str, _Rule] = {}
         self._numbers = count(1)
         self._senders: dict[str, int | None] = {}
@@ -93,8 +106,12 @@ class Operations:
         """Take what the request proxy reports."""
         if self._is_recording and event["event"] == "request":
             worker = topology.worker_of_link(event["link"])
-            for operation in kafka.of_request(event["api"], self._topics.named(event["body"])):
+            body = self._topics.named(event["body"])
+            for operation in kafka.of_request(event["api"], body):
                 self._add(Recorded(event["at"], "", operation, worker))
+            if event["api"] == FETCH:
+                fetched = {self._general_topic(topic) for (topic, _), _ in partition_entries(body)}
+                self.restored |= fetched.difference(*(stage.reads for stage in self._context.names.pipeline.stages))
 
     def take_new(self) -> list[Recorded]:
         """Return those since the last call that are not idle, and forget them."""
@@ -108,11 +125,12 @@ class Operations:
 
     def note_start(self) -> None:
         """Take the operations so far for those that the program makes at a start without any work."""
-        self._at_start = {(recorded.server, recorded.operation) for recorded in self.take_new()}
+        self.at_start = self.take_new()
 
     def without_start(self, recorded: Iterable[Recorded], usual: Iterable[Recorded]) -> list[Recorded]:
         """Return some operations without those of a mere start, such as a migration, unless these are `usual`."""
-        left_out = self._at_start.difference((other.server, other.operation) for other in usual)
+        left_out = {(other.server, other.operation) for other in self.at_start}
+        left_out -= {(other.server, other.operation) for other in usual}
         return [other for other in recorded if (other.server, other.operation) not in left_out]
 
     def ignore(self, idle: Iterable[Recorded], *, commits: bool) -> None:
@@ -150,6 +168,20 @@ class Operations:
         elif server in taps:
             trap.aims_at = lambda operation: self._is_own(server, target, self._general(operation))
             taps[server].set(trap)
+
+    def set_outage(self, fault: str, target: str, trap: Trap) -> None:
+        """Let a server close all connections, or the leaders of a topic answer no read. `end_trap` must follow."""
+        context = self._context
+        if tap := self._dependencies.links.taps.get(target):
+            tap.begin_outage(trap)
+        elif target.startswith(trials.LEADERS_OF):
+            links = topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
+            topics = self._names_and_ids(target.removeprefix(trials.LEADERS_OF))
+            assert context.cluster.wire is not None
+            for api in _OF_LEADERS:
+                name = f"{fault}/{next(self._numbers)}"
+                self._rules[name] = _Rule(trap, target)
+                context.cluster.wire.rule(name, links=links, action=trap.action, api=api, requests=0, topics=topics)
 
     def end_trap(self, trap: Trap) -> None:
         """End a trap, and release what it holds. Ending twice is harmless."""

@@ -13,9 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 from onceproof.run.sweep.attempt import Attempt
 from onceproof.run.sweep.bench import Sending
 
-_BEGIN_S = 1.5  # after which the other episodes are taken to wait behind the first
+_PARTITIONS = (0, 1, -1)  # two instances each get one, whether they share the partitions by range or in turn
+_BEGIN_S = 1.5  # after which the other steps are taken to wait behind the first
 _RUN_S = 1.0  # beyond the usual time of their step; a longer hold could outlast the lease of a lock
-_NOT_OVERLAPPED = "no second episode has reached another instance while the first one waited"
+_NOT_OVERLAPPED = "no second step has reached another instance while the first one waited"
 
 
 class Overlap(Attempt):
@@ -25,35 +26,47 @@ class Overlap(Attempt):
 
     @property
     def missed(self) -> str:
-        """A single instance that lets no second episode in has protected itself."""
-        is_in_vain = bool(self._tools.crew.helping) and not self._has_overlapped
-        return super().missed or (_NOT_OVERLAPPED if is_in_vain else "")
+        """A single instance that lets no second step in has protected itself."""
+        return super().missed or (_NOT_OVERLAPPED if self._can_meet and not self._has_overlapped else "")
+
+    @property
+    def _can_meet(self) -> bool:
+        return bool(self._tools.crew.helping)
+
+    @property
+    def _others_come(self) -> str:
+        other = self._trial.other
+        return "further episodes get the same step" if other is None else f"sample {other + 1} is sent"
 
     def _begin(self) -> Sending:
-        return self._tools.bench.begin_apart(self._trial.step)
+        return self._tools.bench.begin_at(self._trial.step, _PARTITIONS)
 
     def _advance(self, first: int, last: int) -> bool:
         return self._tools.bench.advance_singly(self.sending, first, last)
 
     def _send_under_faults(self) -> None:
-        """One thread sends all episodes. While it waits for the response to the first, it takes up the others too."""
+        self._overlap(self.sending.singly()[0], self._trial.step + 1, self._trial.step + 1)
+
+    def _overlap(self, first: Sending, steps_of_first: int, steps: int) -> None:
+        """Send the step that is to wait, and then so many steps of all episodes.
+
+        One thread sends both. While it waits for the response to the first, it takes up the others too.
+        """
         operations = self._tools.operations
         [strike] = self._trial.strikes
         [trap] = self._traps
-        first, *_ = self.sending.singly()
-        steps = self._trial.step + 1
         with ThreadPoolExecutor(1, thread_name_prefix="sender of a trial") as thread:
             try:
                 operations.set_trap(self._tools.fault, strike.target, trap)
-                sent = [thread.submit(first.send, steps)]
+                sent = [thread.submit(first.send, steps_of_first)]
                 if not self._await_hit(trap, sent[0]):
                     operations.end_trap(trap)
-                self._tools.crew.note("further episodes get the same step")
+                self._tools.crew.note(self._others_come)
                 began = time.monotonic()
                 self.sending.allow(steps)
                 sent.append(thread.submit(self.sending.send, steps))
                 self._await_others(began)
-                self._tools.crew.note("the first episode goes on")
+                self._tools.crew.note("the first step goes on")
             finally:
                 operations.end_trap(trap)
         for future in sent:
@@ -62,18 +75,10 @@ class Overlap(Attempt):
     def _await_others(self, began: float) -> None:
         """Wait until they have begun, and then until they are done or wait for a lock of the first."""
         operations = self._tools.operations
-
-        def not_begun() -> str:
-            is_over = operations.busy_at > began or time.monotonic() - began > _BEGIN_S + self._pause_s
-            return "" if is_over else "no operation has come"
-
-        self._until("the other episodes to begin", not_begun)
-        self._has_overlapped = operations.busy_at > began
-        usual_s = self._kind.operations[-1].at - self._kind.operations[0].at
-        deadline = time.monotonic() + usual_s + _RUN_S
-
-        def at_work() -> str:
-            now = time.monotonic()
-            return "" if now > deadline or now - operations.busy_at > self._pause_s else "they are at work"
-
-        self._until("the other episodes to end", at_work)
+        self._has_overlapped = self._await_at_most(
+            "the other steps to begin", lambda: operations.busy_at > began, _BEGIN_S + self._pause_s
+        )
+        usual_s = self._kind.operations[-1].at - self._kind.operations[0].at if self._kind.operations else 0.0
+        self._await_at_most(
+            "the other steps to end", lambda: time.monotonic() - operations.busy_at > self._pause_s, usual_s + _RUN_S
+        )

@@ -1,6 +1,7 @@
 """Read the statements of a connection to PostgreSQL, in its simple and its extended protocol."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 
 from onceproof.harness.base.forwarding import Direction
 from onceproof.harness.context.operations.frames import Frames
@@ -13,6 +14,8 @@ _END_A_TURN = (b"Q", b"S", b"H")  # Query, Sync and Flush
 _READY = b"Z"
 _FAILED = b"E"
 _SHUTDOWN = b"SFATAL\0VFATAL\0C57P01\0Mterminating connection due to administrator command\0\0"
+_DEADLOCK = b"DO $$BEGIN RAISE EXCEPTION 'deadlock detected' USING ERRCODE = '40P01'; END$$\0"
+_BEGIN = re.compile(r"\s*(BEGIN|START TRANSACTION)\b[^;]*;?\s*", re.IGNORECASE)
 
 
 class PostgreSqlReader:
@@ -27,13 +30,21 @@ class PostgreSqlReader:
         self._has_asked_for_encryption = False
         self._statements: dict[bytes, bytes] = {}
         self._portals: dict[bytes, bytes] = {}
+        self._whole_turn: Sequence[str] = ()  # the statements of the last bytes, if these were exactly one turn
 
     def read(self, direction: Direction, data: bytes) -> Iterator[Operation]:
         """Yield the operations that these bytes complete. Raises UnreadableProtocol."""
         if direction == "request":
+            begins_turn = not self._unsynced
+            messages: list[bytes] = []
+            self._whole_turn = ()
             for message in self._requests.add(data):
+                messages.append(message)
                 self._unsynced.append(self._executed_by(message).decode(errors="replace"))
                 if message[:1] in _END_A_TURN:
+                    if begins_turn and _is_one_turn(messages, data):
+                        self._whole_turn = list(filter(None, self._unsynced))
+                    begins_turn = False
                     yield from self._session.in_postgresql(self._unsynced)
                     self._unsynced = []
         elif self._has_asked_for_encryption:
@@ -48,6 +59,17 @@ class PostgreSqlReader:
     def refusal(self) -> bytes:
         """Return the error of a server that is shutting down, which also rolls the transaction back."""
         return b"E" + (4 + len(_SHUTDOWN)).to_bytes(4) + _SHUTDOWN
+
+    def failing_request(self) -> bytes:
+        """Return a query that fails as the victim of a deadlock does. Its response ends a turn in either protocol.
+
+        A driver may send the beginning of a transaction together with its first statement.
+        """
+        *earlier, last = self._whole_turn or [""]
+        if not last or ";" in last.strip().rstrip(";") or not all(map(_BEGIN.fullmatch, earlier)):
+            return b""
+        query = b"BEGIN; " * bool(earlier) + _DEADLOCK
+        return b"Q" + (4 + len(query)).to_bytes(4) + query
 
     def _executed_by(self, message: bytes) -> bytes:
         if not self._has_started:
@@ -65,6 +87,11 @@ class PostgreSqlReader:
             case b"E":  # a further one only fetches more rows
                 return self._portals.pop(texts[0], b"")
         return b""
+
+
+def _is_one_turn(messages: Sequence[bytes], data: bytes) -> bool:
+    """Return whether some bytes have just these messages, of which the last asks for ReadyForQuery."""
+    return messages[-1][:1] in (b"Q", b"S") and b"".join(messages) == data
 
 
 def _size_of(data: bytearray, *, has_type: bool) -> int | None:

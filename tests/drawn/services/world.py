@@ -11,6 +11,7 @@ import random
 from contextlib import contextmanager
 
 from onceproof.harness.episodes.copies import EMPTY, Copy
+from onceproof.workloads.episodes.sender import USUAL_ROUTE
 from tests.drawn.services.scheduler import Scheduler, Sleep
 from tests.drawn.services.sender import Episode, Sender
 from tests.drawn.services.servers import BEGAN_S, Servers
@@ -57,10 +58,10 @@ class World:
         """Send episodes. It returns with the last response, before the programs rest."""
         self.begin(renaming, copies)({})
 
-    def begin(self, renaming, copies, orders=None):
+    def begin(self, renaming, copies, routes=None):
         def send_within(limits):
             for copy in copies:
-                order = (orders or {}).get(copy.episode, range(copy.length))
+                order = (routes or {}).get(copy.episode, USUAL_ROUTE).order or range(copy.length)
                 episode = self._begin(renaming, copy, order[len(copy.numbers) : limits.get(copy.episode)])
                 self.statuses[copy.episode] = episode.statuses
             self._finish_sending()

@@ -8,7 +8,8 @@ there was none, or it had recovered from them.
 Without such a record, the first input of each partition that has no output is named.
 """
 
-from onceproof.harness.record.events import FaultBegins, FaultOutcome, Stalled
+from onceproof.harness.model.plans import trials
+from onceproof.harness.record.events import FaultBegins, FaultOutcome, OddRecordsSent, Stalled, TrialEnded
 from onceproof.verifiers.causes.mistake import Episode, Gap, Mistake, Process, Run, counted, inputs
 from onceproof.verifiers.causes.odd_inputs import OddInput
 
@@ -24,6 +25,9 @@ def _calm_since(run: Run) -> float | None:
     recoveries = (each.at for each in events.of(FaultOutcome) if each.recovery_s is not None)
     if not run.log.commits:
         return None
+    trials_so_far = events.of(TrialEnded)
+    if trials_so_far and trials_so_far[-1].differs and (trial := trials.parse(trials_so_far[-1].trial)).odd:
+        return None if trial.strikes else max((sent.at for sent in events.of(OddRecordsSent)), default=None)
     return next((at for at in recoveries if at > others[-1]), None) if others else 0.0
 
 

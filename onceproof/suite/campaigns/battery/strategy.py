@@ -9,7 +9,7 @@ Each plan is an ordinary scenario: the file with the faults of the plan below it
 `onceproof run` repeats it.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
 from math import inf
@@ -19,7 +19,10 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.lane_share import WORKER_LANES
 from onceproof.harness.episodes import trial_words
+from onceproof.harness.model.applications.effects import Pair
+from onceproof.harness.model.plans import trials
 from onceproof.harness.model.plans.cases import Observed
+from onceproof.harness.model.plans.trials import Trial
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record.campaign import CampaignRecord, Coverage, Habits, SkippedBy
 from onceproof.harness.record.events import MembersRemoved, SweepEnded, TrialEnded
@@ -339,6 +342,7 @@ class BatteryStrategy:
             alone = self._scenario_of(sweeping.with_keys(self._plans[outcome.case], {"trial": trial.trial}))
             outcome.command = self._campaign.runner.repeat_command(alone, finished.results.seed)
             outcome.trial = trial_words.headline(trial)
+            outcome.says.extend(_ways_around(trials.parse(trial.trial), outcome))
             record.coverage = (record.coverage or Coverage()).model_copy(update={"failed": trial.trial})
         elif not (self._only or events.first(TrialEnded)):
             return self._without_trials(outcome, events.first(SweepEnded))
@@ -385,8 +389,7 @@ class BatteryStrategy:
         """Add to the outcome of a plan how to leave it out, and note if it has not waited for a session."""
         case = self._plans[outcome.case]
         if outcome.is_wrong and (word := plans.brings(case)):
-            how = f'set `never = ["{word}"]` in its table, or in [load], to skip this plan.'
-            outcome.says.append(f"If this cannot happen to the input, {how}")
+            outcome.says.append(_how_to_skip(word))
         habits_shown = self.journal.record.habits
         if outcome.shared and habits_shown and habits_shown.in_group:
             outcome.without_session = any(keys.get("skip_session") for keys in case.faults)
@@ -399,3 +402,17 @@ class BatteryStrategy:
         on_lanes = len(WORKER_LANES) // self._loaded.workload.workers
         jobs = min(self._cells.jobs, on_lanes if need == "lanes" else sharing.clusters_max(self._cells.jobs))
         return min(jobs, _QUICK_RUNS_MAX) if self._quick else jobs
+
+
+def _ways_around(trial: Trial, outcome: Outcome) -> Iterator[str]:
+    """Yield how to leave out a trial whose inputs may never come so."""
+    if trial.odd in ("poison", "tombstone"):
+        yield _how_to_skip(trial.odd)
+    if trial.other is not None and trial.first_kind != "delay" and outcome.status != "failed":
+        pair = Pair(*sorted((trial.step, trial.other))).name
+        yield f'If samples {pair} never come in the other order, set `"{pair}" = "ordered"` in [episodes.pairs].'
+
+
+def _how_to_skip(word: str) -> str:
+    how = f'set `never = ["{word}"]` in its table, or in [load], to skip this plan.'
+    return f"If this cannot happen to the input, {how}"

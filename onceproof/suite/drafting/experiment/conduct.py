@@ -18,6 +18,7 @@ from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming, new_first_id
 from onceproof.harness.episodes.requests import name_of_read
 from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.harness.record.events import PairedEpisodeEnded
 from onceproof.run.episodes.measuring import Measuring
 from onceproof.run.episodes.rig import Look, Rig
 from onceproof.suite.drafting.experiment import candidates, fit, pace
@@ -61,14 +62,17 @@ class Load:
     copies: Sequence[Copy]
     last: Look
 
-    def judge(self, promises: Promises, ends: Sequence[End] = ()) -> tuple[Standard, Outcome]:
+    def judge(
+        self, promises: Promises, ends: Sequence[End] = (), paired: Sequence[PairedEpisodeEnded] = ()
+    ) -> tuple[Standard, Outcome]:
         """Return what a run would make of it under these promises, if its control run has measured these ends."""
         reader = EffectReader(self.renaming, self.moments.before, promises, began_s=self.began_s)
         numbers = (*(copy.episode for copy in self.copies), *(number for number, *_ in self.moments.histories))
         episodes = max(numbers) + 1
         measured = standard.of_moments(reader, self.moments, steps=len(self.renaming.steps), episodes=episodes)
         effects = reader.read(self.last, episodes)
-        return measured, outcome.of_run(replace(measured, ends=list(ends)), promises, self.copies, effects)
+        with_ends = replace(measured, ends=list(ends))
+        return measured, outcome.of_run(with_ends, promises, self.copies, effects, paired=paired)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -227,7 +231,8 @@ class Experimenter:
     def _try(self, fields: Fields, mode: Mode) -> Fit:
         renaming = self._new_renaming(fields)
         measure = partial(fit.of_copies, self._original, renaming, self._last, waivers=self._waivers)
-        self._rig.send(renaming, [Copy(episode=number, length=len(self._steps), mode=mode) for number in range(COPIES)])
+        renamed = [Copy(episode=number, length=len(self._steps), mode=mode) for number in range(COPIES)]
+        self._rig.send_without_conflicts(renaming, renamed)
         self._last = self._rig.settle(
             _GLANCE_S,
             is_complete=lambda look: measure(look).is_right,
@@ -276,6 +281,7 @@ class Experimenter:
         self._refuse_late_effects(sent_since=copies.STANDARD)
         self._earlier_trial = renaming, copies.first_of_load(steps), self._last
         moments = measuring.conclude(self._last, patience_s=0)
+        self._rig.usual_statuses = moments.statuses
 
         def load_with(look: Look) -> Load:
             sent = list(self._rig.copies)
