@@ -133,7 +133,7 @@ def _cause(mistake: Mistake, episode: Episode) -> Cause:
         workers=sorted({int(each.worker) for each in episode.processes}),
         first_at=min(times, default=None),
         last_at=max(times, default=None),
-        advice=str(mistake.advice),
+        advice=str(episode.advice or mistake.advice),
     )
 
 

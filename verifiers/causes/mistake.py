@@ -40,11 +40,15 @@ __all__ = [
 
 @dataclass(frozen=True)
 class Episode:
-    """One occurrence of a mistake: a sentence, the processes that took part, and the times of their requests (s)."""
+    """One occurrence of a mistake: a sentence, the processes that took part, and the times of their requests (s).
+
+    Its `advice` takes the place of the mistake's own, where the evidence shows that a part of that is followed already.
+    """
 
     says: str
     processes: Iterable[Process]
     times: Iterable[float]
+    advice: str = ""
 
 
 def _nothing(*_: object) -> None:

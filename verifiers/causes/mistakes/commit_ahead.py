@@ -20,6 +20,7 @@ from onceproof.verifiers.causes import commit_words as words
 from onceproof.verifiers.causes import resumption
 from onceproof.verifiers.causes.mistake import Episode, Gap, Mistake, Process, Run, inputs
 from onceproof.verifiers.causes.store_evidence import carried, were_written
+from onceproof.verifiers.evidence.trial_causes import AT_SHUTDOWN
 
 _LAST_S = 2.0
 _EARLIER_S = 2.0  # writes that are sent side by side may be answered in any order
@@ -81,7 +82,8 @@ def _gap(run: Run, gap: Gap, *, awaited: bool) -> Episode | None:
             f"{inputs(gap.inputs)} without an output, went on committing while its write at {run.time(since)} had no "
             f"answer, and {run.ending(commit.process)} at {run.time(end.at)}."
         )
-    return Episode(says, [commit.process], [since, commit.at, end.at])
+    is_shutdown = awaited and end.code == 0
+    return Episode(says, [commit.process], [since, commit.at, end.at], advice=AT_SHUTDOWN.advice * is_shutdown)
 
 
 def _went_past_a_write(run: Run, gap: Gap) -> Episode | None:
@@ -145,7 +147,7 @@ MISTAKES = (
         name="commit-ahead-of-outputs",
         about="At least half of the lost inputs are the last ones that a process fetched and committed before it "
         "ended.",
-        advice="Turn auto-commit off, or store an offset only when its outputs are acknowledged.",
+        advice="Commit or store an offset only when its outputs are acknowledged. Auto-commit does not wait for them.",
         explains=("lost",),
         precedence=360,
         gap=partial(_gap, awaited=True),

@@ -9,7 +9,7 @@ of the inputs tells. Inputs that were fetched again from any offset but the comm
 
 from onceproof.harness.model.pipelines.pipeline import Sink
 from onceproof.verifiers.causes import commit_words as words
-from onceproof.verifiers.causes import seeks
+from onceproof.verifiers.causes import episode_evidence, seeks
 from onceproof.verifiers.causes.mistake import Episode, Mistake, Repeat, Run, Surplus, inputs
 
 
@@ -87,9 +87,10 @@ MISTAKE = Mistake(
     "table, the evidence is that the table failed while those inputs were processed, and that the consumer went "
     "back to no offset but its committed one.",
     advice="Make the write idempotent: enable.idempotence, a unique key, or an idempotency key.",
-    explains=("duplicate",),
+    explains=("duplicate", "wrong-aggregate"),
     precedence=380,
     surplus=_surplus,
     rows=_rows,
     repeat=_repeat,
+    otherwise=episode_evidence.retries_in_total,
 )

@@ -5,6 +5,7 @@ from functools import partial
 
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.results import Happened, InputRange
+from onceproof.verifiers.causes import episode_evidence
 from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
 from onceproof.verifiers.causes.replay_words import main_ranges, says
 from onceproof.verifiers.evidence import lost_state, stretches
@@ -60,6 +61,14 @@ def _forgotten(run: Run, finding: Finding) -> Episode | None:
     return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
 
 
+def _lost_in_ranges(run: Run, finding: Finding) -> Episode | None:
+    return _episode(run, finding, happened=["forgotten"]) or episode_evidence.state_lost_at_restart(run, finding)
+
+
+def _reapplied(run: Run, finding: Finding) -> Episode | None:
+    return _episode(run, finding, happened=["repeated"]) or episode_evidence.repeats_after_restart(run, finding)
+
+
 MISTAKES = (
     Mistake(
         name="state-lost",
@@ -68,15 +77,16 @@ MISTAKES = (
         explains=("wrong-aggregate", "lost", "duplicate", "phantom", "corrupted"),
         precedence=450,
         finding=_forgotten,
-        otherwise=partial(_episode, happened=["forgotten"]),
+        otherwise=_lost_in_ranges,
     ),
     Mistake(
         name="older-value-wins",
         about="Keys have the row of an older input, and the newer inputs that are missing are scattered instead of "
         "consecutive.",
         advice="Keep the newest change of each key in a batch, and update a row only if its version is older.",
-        explains=("wrong-aggregate",),
+        explains=("wrong-aggregate", "lost"),
         precedence=460,
+        finding=episode_evidence.overwrite_in_batch,
         otherwise=partial(_episode, happened=["overwritten"]),
     ),
     Mistake(
@@ -94,6 +104,6 @@ MISTAKES = (
         "transaction, skip inputs below the saved position, because a paused instance may write after its successor.",
         explains=("wrong-aggregate",),
         precedence=480,
-        otherwise=partial(_episode, happened=["repeated"]),
+        otherwise=_reapplied,
     ),
 )

@@ -17,7 +17,7 @@ from onceproof.verifiers.evidence.tables import Tables
 def _knows_ids(run: Run, gap: Gap) -> bool:
     """Without transactions, a checkpoint that is ahead leaves the same gap, unless the ids are seen to repeat."""
     if run.pipeline.claim.transactional:
-        return run.pipeline.source_at(gap.partition)[0].id is not None
+        return run.pipeline.expectation.episodes or run.pipeline.source_at(gap.partition)[0].id is not None
     return isinstance(run.facts, Tables) and repeated_ids.later_inputs(run.facts) is not None
 
 

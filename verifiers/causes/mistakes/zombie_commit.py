@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from onceproof.verifiers.causes import commit_words as words
+from onceproof.verifiers.causes import episode_evidence
 from onceproof.verifiers.causes.mistake import Episode, Gap, Landed, Mistake, Repeat, Run, Surplus, inputs
 from onceproof.verifiers.causes.store_evidence import first_try, lost_with, overtaken, restart_between
 
@@ -82,10 +83,12 @@ MISTAKES = (
     Mistake(
         name="zombie-overwrite",
         about="A paused process resumes and overwrites an object of its successor. That object contains the "
-        "duplicates, or is next to the lost inputs.",
+        "duplicates, or is next to the lost inputs. With episodes, a row has an older value than one that the "
+        "successor has committed.",
         advice="Give an object the same content in every attempt that uses its name, or write it with If-None-Match.",
-        explains=("lost", "duplicate"),
+        explains=("lost", "duplicate", "wrong-aggregate"),
         precedence=120,
+        finding=episode_evidence.overwrite_by_zombie,
         gap=_gap,
         rows=_rows,
     ),
