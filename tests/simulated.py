@@ -19,12 +19,14 @@ from onceproof.harness.episodes import copies, promises
 from onceproof.harness.episodes.blame import Blame, varying_outputs
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.step_order import StepOrder
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.measuring import Measuring
-from onceproof.run.episodes.rig import common_timestamp_ms
+from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.suite.drafting import draft, feeding
+from onceproof.suite.drafting.experiment import swaps
 from onceproof.suite.drafting.experiment.conduct import Experimenter, Load, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
@@ -34,6 +36,7 @@ from onceproof.suite.drafting.questions import Answers
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic
+from onceproof.workloads.episodes.sender import USUAL_ROUTE
 from onceproof.workloads.sample_load import Content
 
 ORDERS = [
@@ -106,10 +109,15 @@ class World:
     def send(self, renaming, sent, **_):
         self.begin(renaming, sent)({})
 
-    def begin(self, renaming, sent, orders=None):
+    send_without_conflicts = send
+    paired_episode = Rig.paired_episode
+
+    def begin(self, renaming, sent, routes=None):
         unsent = {}
         for copy in sent:
-            steps = [renaming.steps[step] for step in (orders or {}).get(copy.episode, range(copy.length))]
+            order = (routes or {}).get(copy.episode, USUAL_ROUTE).order or range(copy.length)
+            steps = [renaming.steps[step] for step in order]
+            self.statuses[copy.episode] = [0] * len(steps) if copy.mode == "paired" else []
             unsent[copy.episode] = [{"topic": step.source, **renaming.copy(step, copy.episode, {})} for step in steps]
             copy.began = copy.ended = float(len(self.copies))
             self.copies.append(copy)
@@ -161,6 +169,9 @@ def measure(rig, renaming, promised, histories, withholding_records):
 
 
 class Service:
+    swaps_samples = False
+    _swaps = None
+
     def __init__(self, folder, schema, program):
         self.folder = folder
         self._start = lambda: closing(World(folder / "service.db", schema, program))
@@ -202,6 +213,7 @@ class Service:
             "protocols": {"consumer"},
             "has_database": False,
             "has_temporary_stores": False,
+            "swaps": self._swaps,
         }
         self.said = []
         answers = Answers(yes=yes, no=no)
@@ -221,7 +233,11 @@ class Service:
                         experimenter.search()
                 except StartAfresh:
                     continue
-                return experimenter.conclude(spreads=False)
+                experiment = experimenter.conclude(spreads=False)
+                if self.swaps_samples:
+                    order = StepOrder(experiment.load.renaming, {step.source: 4 for step in steps}, {})
+                    self._swaps = swaps.send(world, experiment.load, order, settle_s=0)
+                return experiment
 
     def run(self, fault=World.deliver):
         """Return the outcome of 60 episodes by the draft. `fault` delivers the batches of the middle 20."""

@@ -86,7 +86,7 @@ class Owner:
             return set(question.if_yes[0].value) <= set(meant_to_cause_nothing(self.drawn.shape, self.samples))
         if question.name == f"{self.names.target}.repeats":
             return self.drawn.guarantee == "at-least-once"
-        if output == self.names.journal:
+        if output == self.names.journal or question.name.startswith(("order-", "late-work")):
             return True
         if output == self.names.target and self.drawn.shape in ("window", "outer-join"):
             return None  # it depends on the times of other episodes, and must be compared all the same

@@ -14,6 +14,7 @@
     sample_operations             what each sample makes the program do
     learned, operation_lines      what each sample caused, and how its operations are shown
     questions, effect_questions   what only the user can decide
+    order_questions               the same about samples that nothing keeps in order
     draft, text                   all steps in their order, and the file with its comments
 
 Nothing that is observed may excuse a mistake. If a mistake and a design look alike, the draft keeps the strict key,

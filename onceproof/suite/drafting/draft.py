@@ -26,6 +26,7 @@ from onceproof.suite.drafting import (
     endpoints,
     http_apis,
     learned,
+    order_questions,
     servers,
     trial,
 )
@@ -112,6 +113,12 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     answered = replace(given, waivers=[*tables.of("effects", "waive").keys, *positions])
     for question in effect_questions.of_samples(seen.experiment, answered):
         answers.decide(question, tables)
+    for question in effect_questions.of_late_work(seen, answered):
+        answers.decide(question, tables)
+    if seen.swaps:
+        latest = [name for name in tables.below("outputs") if "latest" in tables.of("outputs", name).keys]
+        for question in order_questions.of_swaps(seen.swaps, replace(answered, latest=latest)):
+            answers.decide(question, tables)
     if answers.open:
         texts = [words.shortened(question.line, _SENTENCE_MAX) for question in answers.open]
         tables.of("effects").set("questions", texts, "CHOOSE: answer each of these, and then remove it from the list")
@@ -178,6 +185,8 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
                 f'version, add "{table}.{column}" to [effects.waive].'
             )
     for says in blind_spots.of_standard(standard, promised, tables, repeats_a_key=repeats_a_key(seen.experiment.steps)):
+        yield f"blind spot: {says}"
+    for says in blind_spots.of_swaps(seen.swaps.differing(promised) if seen.swaps else (), standard, promised):
         yield f"blind spot: {says}"
 
 

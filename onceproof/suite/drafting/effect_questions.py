@@ -132,6 +132,22 @@ def of_emptied_tables(seen: Observation, promises: Promises) -> Iterator[Questio
             )
 
 
+def of_late_work(seen: Observation, promises: Promises) -> Iterator[Question]:
+    """Yield the question whether work that stays half done is a finding, if a row could hold such work."""
+    outputs = sorted(name for name in seen.experiment.outputs if not promises.waives(name))
+    stored = [output for output in seen.experiment.original.after if output.name in outputs and not output.answers]
+    if len(stored) > 1 and any(output.is_table for output in stored):
+        yield Question(
+            name="late-work",
+            text=f"It writes {words.listed(output.name for output in stored)}. If a fault leaves only some of them "
+            "written, may a job or a time-out of yours finish that more than a minute later? Until you say no, work "
+            "that stays half done is unknown, and no finding.",
+            if_yes=(),
+            if_no=[Setting(("episodes",), "always_finishes", True)],
+            if_unanswered=(),
+        )
+
+
 def of_samples(experiment: Experiment, promises: Promises) -> Iterator[Question]:
     """Yield the questions about what every copy does alike."""
     caused = learned.of_samples(experiment, promises)

@@ -7,6 +7,7 @@ from pathlib import Path
 from onceproof.harness.codecs.codec import Codec
 from onceproof.run.episodes.recording import NONE_RECORDED, SampleOperations
 from onceproof.suite.drafting.experiment.conduct import Experiment
+from onceproof.suite.drafting.experiment.swaps import Swaps
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.offers import Taken
 from onceproof.suite.drafting.programs import Program
@@ -65,6 +66,7 @@ class Observation:
     ports: Mapping[str, int] = field(default_factory=dict)
     stops_at_poison: bool = False
     operations: SampleOperations = NONE_RECORDED
+    swaps: Swaps | None = None
 
     @property
     def takes_calls(self) -> bool:

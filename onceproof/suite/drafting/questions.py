@@ -5,6 +5,8 @@ A rule never writes a weaker key itself. It asks whether what the trial showed i
     yes         the draft gets the weaker keys
     no          it stays strict, so that a run reports what was seen
     no answer   it stays strict and lists the question, so that no run is valid
+
+A question that asks for a further promise may stay without an answer. The verdict then says what it cannot decide.
 """
 
 from collections.abc import Callable, Sequence
@@ -37,12 +39,14 @@ class Question:
     """`name` is for options, and begins with the output that it is about. `text` has the evidence and the question.
 
     An answer makes the settings `if_yes` or `if_no`. Where these are None, that answer does not close the question.
+    Without an answer it stays open, unless it has settings `if_unanswered`.
     """
 
     name: str
     text: str
     if_yes: Sequence[Setting] | None
     if_no: Sequence[Setting] | None = ()
+    if_unanswered: Sequence[Setting] | None = None
 
     @property
     def line(self) -> str:
@@ -72,12 +76,12 @@ class Answers:
     def decide(self, question: Question, tables: Tables) -> None:
         """Write the answer to a question into the tables, or note that it is open."""
         answer = self._answer(question)
-        settings = None if answer is None else question.if_yes if answer else question.if_no
+        settings = question.if_unanswered if answer is None else question.if_yes if answer else question.if_no
         if settings is None:
             self.open.append(question)
         for table, key, value in settings or ():
             if key not in tables.of(*table).keys:
-                tables.of(*table).set(key, value, "your answer")
+                tables.of(*table).set(key, value, "until you decide" if answer is None else "your answer")
 
     def _answer(self, question: Question) -> bool | None:
         for answer, patterns in ((False, self.no), (True, self.yes)):

@@ -25,7 +25,8 @@ def of_trial(trial: Trial, fed: Fed) -> Observation:
     database = trial.servers.database
     assigned = trial.watch.assigned()
     first = experiment.steps[0]
-    stops_at_poison = first.call is None and trial.watch.try_poison(first.source)
+    is_working = not (fed.swaps and fed.swaps.stopped_at)
+    stops_at_poison = first.call is None and is_working and trial.watch.try_poison(first.source)
     state = instances.state_folder(0)
     has_stores = any(state.parent.glob("worker-*/kafka-streams"))
     if not traffic.commits:  # it may commit when it ends
@@ -80,4 +81,5 @@ def of_trial(trial: Trial, fed: Fed) -> Observation:
         ports=trial.ports,
         stops_at_poison=stops_at_poison,
         operations=fed.operations,
+        swaps=fed.swaps,
     )

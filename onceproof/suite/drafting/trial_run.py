@@ -16,6 +16,7 @@ from onceproof.harness.context.operations import http
 from onceproof.harness.context.operations.operation import Recorded
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.step_order import StepOrder
 from onceproof.harness.model.applications.setup import Moment
 from onceproof.harness.model.stores.databases import is_sqlite_file
 from onceproof.run import setup
@@ -24,8 +25,10 @@ from onceproof.run.episodes.recording import NONE_RECORDED, Recording, SampleOpe
 from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
 from onceproof.run.run import Run
 from onceproof.suite.drafting import built_in_database, change_events, compose_services, feeding, programs
+from onceproof.suite.drafting.experiment import swaps
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
+from onceproof.suite.drafting.experiment.swaps import Swaps
 from onceproof.suite.drafting.observation import Calls
 from onceproof.suite.drafting.offers import Offers
 from onceproof.suite.drafting.programs import Program, Readiness
@@ -52,6 +55,7 @@ class Fed:
     experiment: Experiment
     program: TrialProgram
     operations: SampleOperations
+    swaps: Swaps | None = None
 
 
 class Trial:
@@ -146,8 +150,23 @@ class Trial:
         for line in self.watch.exits():
             self._say(line)
         return Fed(
-            inputs=inputs, preloaded=preloaded.keys(), experiment=experiment, program=program, operations=operations
+            inputs=inputs,
+            preloaded=preloaded.keys(),
+            experiment=experiment,
+            program=program,
+            operations=operations,
+            swaps=self._swap(rig, experiment, partitions),
         )
+
+    def _swap(self, rig: Rig, experiment: Experiment, partitions: Mapping[str, int]) -> Swaps | None:
+        load = experiment.load
+        if load is None:
+            return None
+        order = StepOrder(load.renaming, partitions, {})
+        if not swaps.unordered_pairs(load, order):
+            return None
+        self._say("sending the samples that nothing keeps in order in both orders")
+        return swaps.send(rig, load, order, experiment.settle_s)
 
     @property
     def _waivers(self) -> tuple[str, ...]:
