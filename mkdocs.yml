@@ -72,6 +72,7 @@ nav:
       - Does my application hold?: tutorials/application.md
       - Does my API lose events?: tutorials/outbox.md
       - Does my state stay right?: tutorials/state.md
+      - Can two events of one user meet?: tutorials/race.md
       - Did my pipeline lose anything?: tutorials/pipeline.md
       - Does this Kafka release hold?: tutorials/release.md
   - How to test your application:

@@ -44,3 +44,9 @@ def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
     finally:
         with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster
             pass
+
+
+def test_the_guide_to_a_race(tmp_path, chaos_clusters):
+    chaos_clusters.close()
+    tutorial.write_files(tutorial.DOCS / "tutorials" / "race.md", tmp_path)
+    tutorial.Reader(tmp_path).follow(*tutorial.steps("race"))
