@@ -38,6 +38,7 @@ database = "postgresql"
 [inputs.invoices]
 samples = {samples}
 rename = ["key", "value.id"]
+never = ["poison", "tombstone"]
 
 [outputs.announced]
 guarantee = "at-least-once"
