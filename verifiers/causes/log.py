@@ -43,7 +43,7 @@ class RequestEffects:
         self._facts, self._batches = facts, clients.batches
         self._ranges: dict[tuple[str, int], list[tuple[int, int, int]]] = {}  # first, last, number of the batch
         self._find_batches()
-        groups = {each.group for each in facts.pipeline.consumers}
+        groups = {consumer.group for consumer in facts.pipeline.consumers}
         self.commits = self._effective([each for each in clients.commits if each.group in groups] or clients.commits)
         self.accepts, self._accepted_by = dict[int, list[Commit]](), dict[int, NDArray[np.int64]]()
         for place, ledger in share_ledger.ledgers(facts).items():

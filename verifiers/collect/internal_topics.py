@@ -82,7 +82,7 @@ def foreign(
             return f"the cluster has no {COORDINATORS}"
         if is_empty(states.of_topics(spark, coordinators, pipeline.on_cluster, ())):
             return f"{COORDINATORS} has none of the run's transactions"
-    groups = {each.group for each in pipeline.consumers if not each.share}
+    groups = {consumer.group for consumer in pipeline.consumers if not consumer.share}
     told = (record for each in offsets for record in internal.offsets(each.folder, groups, release=logs.release))
     if offsets and not sum("key" in each for each in told) and any(map(source.admin.group_offsets, groups)):
         return f"{OFFSETS} has none of the run's committed offsets"

@@ -15,7 +15,7 @@ def confirmed(facts: Facts) -> Iterator[Sample]:
     pipeline = facts.pipeline
     if not pipeline.commits_in_transactions or not (facts.folder / "tables" / "requests.parquet").exists():
         return
-    read = {(each.group, topic) for each in pipeline.consumers for topic in pipeline.reads(each)}
+    read = {(consumer.group, topic) for consumer in pipeline.consumers for topic in pipeline.reads(consumer)}
     known: set[tuple[str, requests.Partition, int]] = set()
     for each in requests.stream(facts.folder, facts.events, of=(apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT)):
         taken = {place for place, answer in requests.partition_entries(each.response) if not answer["errorCode"]}

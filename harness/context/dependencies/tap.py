@@ -127,8 +127,10 @@ class _Connection:
         is_one_statement = len(operations) == 1 and operations[0].is_uncommitted
         if is_one_statement and isinstance(self._reader, FailingStatements):
             raise Answered(self._reader.statement_error())
-        if is_one_statement and isinstance(self._reader, FailingTransactions) and self._reader.failing_request():
-            raise Replaced(self._reader.failing_request())
+        if is_one_statement and isinstance(self._reader, FailingTransactions):
+            failing_request = self._reader.failing_request()
+            if failing_request:
+                raise Replaced(failing_request)
         if isinstance(self._reader, Refusing):
             raise Refused(self._reader.refusal())
 

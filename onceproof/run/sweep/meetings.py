@@ -2,9 +2,9 @@
 
 swap       first ──▶ second      and      second ──▶ first
 overlap    first   SELECT ───── held ───── UPDATE
-second          SELECT  UPDATE
+           second          SELECT  UPDATE
 delay      first   UPDATE, held ─────────────▶          both come in one batch, so the program must keep the order
-second     UPDATE?
+           second     UPDATE?
 """
 
 import time
