@@ -38,3 +38,7 @@ def test_the_brokers_may_require_another_prefix():
     assert described({TOPIC: "dlq.orders", COPY: True}).pipeline.stages[0].group_config[COPY] == "true"
     own = described({TOPIC: "failed-orders"}, **{f"{TOPIC}.prefix": "failed-"})
     assert own.pipeline.stages[0].group_config == {TOPIC: "failed-orders"}
+
+
+def test_an_empty_name_is_kafkas_way_to_ask_for_no_dead_letters():
+    assert described({TOPIC: ""}).pipeline.stages[0].group_config == {TOPIC: ""}
