@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.episodes import promises
 from onceproof.harness.judge import expectation, power_failures, vacuity
 from onceproof.harness.judge.expectation import RunOutcome
 from onceproof.harness.migration import pipeline_file
@@ -19,6 +20,7 @@ from onceproof.harness.migration.run_folder import Evidence
 from onceproof.harness.model import registry
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.model.plans import plan
+from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record import long_history, snapshot
 from onceproof.harness.record.events import KillAimed, RunDescribed
 from onceproof.harness.record.results import (
@@ -191,9 +193,21 @@ class RunVerdict:
             issue=bug.issue if bug else "",
             result=met.result,
             guarantee="exactly-once" if declared is None else declared.guarantee,
+            guarantees={} if declared is None else differing_guarantees(planned.scenario, declared),
             reference=declared is not None and declared.expectation.reference,
             not_aimed={each.fault: each.missed for each in events.of(KillAimed) if each.missed},
         ).abridged(self._request.samples_max)
+
+
+def differing_guarantees(scenario: Scenario, pipeline: Pipeline) -> dict[str, str]:
+    """Return the guarantee of each output that is compared; nothing if all have that of the pipeline."""
+    if scenario.app is None:
+        return {}
+    of_services = {sink: service.guarantee for service in pipeline.divided for sink in service.sinks}
+    promised = promises.of_scenario(scenario)
+    compared = (name for name, output in scenario.outputs.items() if not output.internal)
+    guarantees: dict[str, str] = {name: of_services.get(name) or promised.guarantee(name) for name in compared}
+    return {} if set(guarantees.values()) == {pipeline.guarantee} else guarantees
 
 
 def _causes_of_absent_packages(folder: Path) -> dict[str, Cause]:

@@ -25,6 +25,7 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
 
@@ -310,6 +311,7 @@ class Results:
     - `result`: whether that bug was `proved`, `refuted` or `not seen`. It is empty if the run says nothing about it,
       or if there is no bug.
     - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
+    - `guarantees`: what is promised for each output. It is empty if all of them have `guarantee`, which is the weakest.
     - `reference`: whether the expected outputs were learnt from runs of the application without faults (reference
       runs), instead of being given as a query.
     - `not_aimed`: the faults whose kill may have missed the moment between a write and its checkpoint, each with the
@@ -342,6 +344,7 @@ class Results:
     not_aimed: dict[str, str] = field(default_factory=dict)
     schema_version: int = SCHEMA_VERSION
     proof: Proof = "full"
+    guarantees: dict[str, str] = field(default_factory=dict)
 
     @property
     def headline(self) -> str:
@@ -360,13 +363,26 @@ class Results:
         elif word == "unknown":
             word += ": " + ", ".join(sorted({reason.kind for reason in self.reasons}))
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
-        weaker = self.guarantee != "exactly-once"
-        rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
+        rests = dict.fromkeys(self._weaker_guarantees(), True)
+        rests["by a reference run"] = self.reference
+        rests["ledger mode"] = self.mode == "ledger"
         rests[BY_PROTOCOL] = self.proof == "client-protocol"
         rests["a documented limit"] = is_limit(self.findings)
         rests["not aimed"] = bool(self.not_aimed) and self.verdict != "invalid"
         said = ", ".join(what for what, applies in rests.items() if applies)
         return about + word + (f" ({said})" if said else "")
+
+    def _weaker_guarantees(self) -> list[str]:
+        """Return each guarantee below exactly-once, with its outputs unless all have it."""
+        if not self.guarantees:
+            return [] if self.guarantee == "exactly-once" else [self.guarantee]
+        outputs_of = grouped((guarantee, output) for output, guarantee in self.guarantees.items())
+        outputs_of.pop("exactly-once", None)
+        weaker = []
+        for guarantee, outputs in outputs_of.items():
+            counted_outputs = f"{len(outputs)} of {len(self.guarantees)} outputs"
+            weaker.append(f"{guarantee} for {' and '.join(outputs) if len(outputs) <= 2 else counted_outputs}")
+        return weaker
 
     @property
     def limits(self) -> list[Limit]:
