@@ -5,7 +5,7 @@ import os
 import signal
 import subprocess
 import sys
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from http.client import HTTPConnection
 
@@ -16,11 +16,14 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
 from onceproof import load_scenario
+from onceproof.harness.base import listening, paths
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import pool, protocols, runtimes
 from onceproof.harness.cluster.local import loopback
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.network import topology
+from onceproof.harness.cluster.network.addresses import Address
 from onceproof.harness.model.spec import ClusterSpec
 from onceproof.run.ready import await_leaders
 from tests.chaos.test_harness import SCENARIO, another_home, ends
@@ -121,6 +124,20 @@ def test_a_suspended_cluster_answers_nobody_until_its_next_lease(runtime, tmp_pa
             await_leaders(second.admin, ["awake"], partitions=3, replicas=3)
             monkeypatch.setenv("ONCEPROOF_KEEP_S", "1")
     until("the idle cluster to be removed", lambda: not first.folder.exists(), deadline_s=90)
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+@pytest.mark.containers
+def test_a_port_that_docker_does_not_forward_is_named_with_the_other_runtime(tmp_path, monkeypatch):
+    monkeypatch.setenv("ONCEPROOF_HOME", str(another_home(tmp_path / "home")))
+    with ExitStack() as held:
+        closed_port = listening.reserve_port(held)
+        monkeypatch.setattr(Address, "toxiproxy_port", closed_port)
+        told = f"Docker does not forward 127.0.0.1:{closed_port} .* `--runtime local` needs no containers"
+        with pytest.raises(HarnessError, match=told), pool.lease(ClusterSpec(), keep=False):
+            pass
+    assert not [path for path in paths.clusters_dir().iterdir() if path.is_dir()]
 
 
 def naming(folder):

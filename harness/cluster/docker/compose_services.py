@@ -13,17 +13,20 @@ import psutil
 from onceproof.harness.artifacts import images
 from onceproof.harness.base import host
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster.docker import composed
 from onceproof.harness.cluster.docker.containers import ENGINE_TIMEOUT_S, LABEL, already, remove, remove_container
 from onceproof.harness.cluster.exits import Exit, Exits, Planned, Watch
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.network.addresses import Address
+from onceproof.harness.cluster.network.links import Proxies
 from onceproof.harness.cluster.protocols import Services
 from onceproof.harness.model.plans import capabilities
 from onceproof.harness.model.spec import ClusterSpec
 
 _FREEZE_DEADLINE_S = 15
 _STOP_DEADLINE_S = 30
+_PORT_DEADLINE_S = 5
 
 
 class ComposeServices(Services):
@@ -47,6 +50,25 @@ class ComposeServices(Services):
 
     def start_all(self) -> None:
         composed.start(self._system, self._folder)
+        self._require_published_ports()
+
+    def _require_published_ports(self) -> None:
+        """Raise HarnessError if Toxiproxy runs and its API cannot be reached. Kafka's clients would only time out."""
+        api = Proxies(self._address.toxiproxy_port)
+        try:
+            until(
+                "Toxiproxy to answer",
+                api.answers,
+                deadline_s=_PORT_DEADLINE_S,
+                progress=lambda: len(self.log("toxiproxy", since_s=0)),
+            )
+        except DeadlineError:
+            if self.state("toxiproxy") != "running":
+                raise
+            raise HarnessError(
+                f"the containers run, but Docker does not forward 127.0.0.1:{self._address.toxiproxy_port} to them, "
+                "perhaps because of a firewall; `--runtime local` needs no containers"
+            ) from None
 
     def start_wire(self, release: str) -> dict[str, str]:
         composed.set_image(self._folder, "wire", images.wire(release))

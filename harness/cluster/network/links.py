@@ -151,6 +151,11 @@ class Proxies:
             _port.reset(port)
             _removed_by.reset(deadline)
 
+    def answers(self) -> bool:
+        """Return True if Toxiproxy's API answers."""
+        with self._here():
+            return _Endpoint.get("/version").ok
+
     def healthy(self) -> bool:
         """Return whether every link exists, is enabled, has no toxic and is routed directly to its node."""
         with self._here():
