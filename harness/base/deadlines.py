@@ -144,7 +144,8 @@ def await_at_most(what: str, is_over: Callable[[], bool], at_most_s: float, chec
         has_happened = is_over()
         return "" if has_happened or time.monotonic() > deadline else "it has not happened"
 
-    until_none(what, remaining, deadline_s=at_most_s + _LOOK_MAX_S, every_s=_OFTEN_S, abort=check)
+    with awaiting(what, at_most_s):  # the progress output tells of this wait, since it ends first
+        until_none(what, remaining, deadline_s=at_most_s + _LOOK_MAX_S, every_s=_OFTEN_S, abort=check)
     return has_happened
 
 

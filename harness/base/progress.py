@@ -17,6 +17,7 @@ from rich.markup import escape
 from rich.status import Status
 
 from onceproof.harness.base import waits
+from onceproof.harness.base.line_width import fitted
 from onceproof.harness.base.text import shown
 
 _LINE_EVERY_S = 30.0
@@ -24,6 +25,18 @@ _SILENT_WAIT_S = 15.0
 _SILENT_WORK_S = 25.0
 _WATCH_EVERY_S = 0.5
 _IDLE_PHASES = ("", "down")
+OF_PHASES = {
+    "up": "the cluster is starting",
+    "start": "the application is starting",
+    "work": "the application is under test",
+    "heal": "the faults are being undone",
+    "quiesce": "the last effects are awaited",
+    "collect": "the outputs are being read",
+    "control": "a run without faults shows whether a fault is the cause",
+    "reference": "runs without faults give the expected outputs",
+    "verify": "Spark is giving the verdict",
+    "report": "the report is being written",
+}
 
 
 class Progress(AbstractContextManager["Progress"]):
@@ -69,7 +82,7 @@ class Progress(AbstractContextManager["Progress"]):
     def say_since(self, start: float, text: str) -> None:
         """Print one line with the seconds since another start."""
         self._said_at = time.monotonic()
-        self._print(f"{self._said_at - start:6.1f} s  {shown(text)}")
+        self._print(fitted(shown(text), margin=f"{self._said_at - start:6.1f} s  "))
 
     def live(self, text: str) -> None:
         """Show current figures in the status line; without a terminal, do nothing."""
@@ -106,7 +119,11 @@ class Progress(AbstractContextManager["Progress"]):
         if self._console.is_terminal:
             self._shown_status().update(f"[bold]{name}[/]")
         else:
-            self.say(name)
+            self._say_phase(name)
+
+    def _say_phase(self, name: str) -> None:
+        meaning = "the run is being cleaned up" if name == "down" else OF_PHASES.get(name)
+        self.say(f"{name}: {meaning}" if meaning else name)
 
     def _shown_status(self) -> Status:
         if self._status is None:

@@ -32,7 +32,7 @@ class Wait:
         """The wait in words."""
         seen = f"; last seen: {self.seen[:SEEN_MAX]}" if self.seen else ""
         left_s = max(0.0, self.left_s())
-        return f"waiting for {self.what}, for {self.lasted_s:.0f} s so far and at most {left_s:.0f} s more{seen}"
+        return f"waiting for {self.what} ({self.lasted_s:.0f} s so far, at most {left_s:.0f} s more){seen}"
 
 
 _under_way: list[Wait] = []

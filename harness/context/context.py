@@ -154,6 +154,8 @@ class FaultContext:
         """Return in words what an application does whose commits do not come, or whose rows, as `error` says."""
         if error is not None and error.code == NO_ROWS:
             return "the application reads its inputs, but its rows do not become visible"
+        if self.workers.failures.has_crash_loop:
+            return "the application exits again and again"
         return "the application still writes outputs, but has stopped committing" if self.writing else _HUNG
 
     @property

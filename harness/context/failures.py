@@ -42,6 +42,12 @@ class Failures:
             what = said if of_workload else f"exit status {code}: {said}"
             self.end(kind(f"worker-{worker} ended {count} times in a row without a committed transaction: {what}"))
 
+    @property
+    def has_crash_loop(self) -> bool:
+        """Whether a worker has ended more than once since its last commit."""
+        with self._lock:
+            return any(count > 1 for count in self._in_a_row.values())
+
     def committed(self, worker: int) -> None:
         """Record that a worker committed a transaction, or that it starts afresh after a fault."""
         with self._lock:

@@ -191,11 +191,10 @@ def _sequel(event: TrialEnded) -> Iterator[str]:
     if lacking and any(other.label.startswith(_RESPONSE) for other in earlier):
         yield "It had responded to its caller by then."
     later = [other for other in _lasting(event.operations) if other.at > since]
-    yield (
-        f"Then it sent {_listed([*dict.fromkeys(map(target_of, later))])}."
-        if later
-        else "Then it sent no further write."
-    )
+    if later:
+        yield f"Then it sent {_listed([*dict.fromkeys(map(target_of, later))])}."
+    else:
+        yield "No later write reached a server."
     if lacking:
         yield f"{_listed(lacking)} never reached {'its server' if len(lacking) == 1 else 'their servers'}."
     if rarer := [target for target in rarer_writes(event) if target not in lacking]:

@@ -91,7 +91,7 @@ def side_by_side(difference: Difference | SharedDifference) -> list[list[str]]:
         elif wanted is None and actual is not None and actual.output == LINKS:
             why = "which no row has" if difference.cls == "phantom" else "as when a repeated record gets a new one"
             found = f"a further id in {' and '.join(actual.cells)}, {why}"
-            rows.append([difference.output, "as many generated ids as in the standard", found])
+            rows.append([difference.output, "as many generated ids as without faults", found])
         else:
             rows.append([difference.output, of_effect(wanted, fields), of_effect(actual, fields)])
     return rows

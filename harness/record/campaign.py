@@ -120,7 +120,7 @@ class Sighting(documents.Model):
         parts = []
         if self.episodes:
             when = f"since {self.since}" if self.since else "beginning before any fault"
-            parts.append(f"{counted(self.episodes, 'episode')} differed from the standard, {when}")
+            parts.append(f"{counted(self.episodes, 'episode')} had unexpected effects, {when}")
         if self.hung_in:
             parts.append(f"the application hung in {self.hung_in}")
         return ", and ".join(parts)

@@ -25,4 +25,4 @@ def _differing(episodes: EpisodeConduct) -> str:
     """A difference with a doubt that no wait resolves says nothing about whether its inputs have arrived."""
     _, outcome = episodes.outcome_so_far(is_resting=True)
     awaited = sum(difference.doubts <= UNSETTLED for difference in outcome.differences)
-    return f"{counted(awaited, 'difference')} from the standard" if awaited else ""
+    return f"{counted(awaited, 'difference')} from the expected effects" if awaited else ""

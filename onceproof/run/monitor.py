@@ -134,8 +134,8 @@ class Monitor:
         """Return the line for an event on the progress display; empty for events that are not shown."""
         match event:
             case FaultTarget():
-                hit = event.node or f"incarnation {event.incarnation}"
-                return f"fault {event.fault}: its target {event.role} is {hit}"
+                chosen = f", which is {event.node}" if event.node not in (None, event.role) else ""
+                return f"fault {event.fault}: aimed at {event.role}{chosen}"
             case RecordsDeleted():
                 far = f"{event.to} the committed offset" if event.to in ("behind", "up-to", "past") else "all of them"
                 return f"fault {event.fault}: deleted records of {event.topic} ({far})"
@@ -171,5 +171,5 @@ class Monitor:
             case Stalled():
                 return f"stalled: {event.reason}"
             case Died():
-                return f"{event.source} incarnation {event.incarnation}: {event}"
+                return f"{event.source} has exited after an error of its client: {event}"
         return ""

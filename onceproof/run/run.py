@@ -312,7 +312,7 @@ class Run:
         is_disturbed = has_bait or self.history.events().first(FaultBegins)
         wanted = self.episodes.wanted_control if self.episodes else None
         if wanted and is_disturbed and self.workers.processes.replay is None:
-            self.progress.say("some episodes differ, so a control run sends as many again without faults")
+            self.progress.say("some effects are unexpected, so the same load is sent without faults for comparison")
             control.add(self.context, self.folder, wanted, self._hand_over("control"))
 
     def _hand_over(self, phase: str) -> Callable[..., "Run"]:

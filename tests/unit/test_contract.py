@@ -162,7 +162,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         | {"workload": {"name": "copy"}},
         "app.assignment: allowed only with tables [outputs.TOPIC]",
     ),
-    ({"done": {"by": "soon"}}, "done.by: allowed: group, sentinel, quiet: SECONDSs, from 1 to 600"),
+    ({"done": {"by": "soon"}}, "done.by: allowed: group, sentinel, or a time from `quiet: 1s` to `quiet: 600s`"),
     ({"done": {"by": "quiet: 0s"}}, "done.by: allowed: "),
     ({"done": {"by": "sentinel"}, "outputs": {"enriched": {}}, "model": None}, "done.by: sentinel; allowed only"),
     (

@@ -20,7 +20,7 @@ from tests.unit.test_shared_battery import APP, LOST
 
 STALLED = Reason(kind="stalled", says="the application is hung")
 HUNG = FaultOutcome(fault="1-pause", says="", missing=None, reason="waited 60 s for a commit")
-SEEN = "18 episodes differed from the standard, since kill"
+SEEN = "18 episodes had unexpected effects, since kill"
 
 
 def seen(episodes, fault):
@@ -49,12 +49,12 @@ def headline(journal):
     [
         ([], ""),
         ([seen(18, "0-kill"), seen(0, "0-kill")], ""),
-        ([seen(18, "0-kill"), seen(204, "1-pause")], "204 episodes differed from the standard, since kill; "),
+        ([seen(18, "0-kill"), seen(204, "1-pause")], "204 episodes had unexpected effects, since kill; "),
         (
             [seen(3, "0-kill"), seen(0, "0-kill"), seen(1, "1-pause")],
-            "1 episode differed from the standard, since pause; ",
+            "1 episode had unexpected effects, since pause; ",
         ),
-        ([seen(2, ""), seen(5, "0-kill")], "5 episodes differed from the standard, beginning before any fault; "),
+        ([seen(2, ""), seen(5, "0-kill")], "5 episodes had unexpected effects, beginning before any fault; "),
         ([HUNG], "the application hung in pause; "),
         ([seen(18, "0-kill"), HUNG], f"{SEEN}, and the application hung in pause; "),
     ],
@@ -101,7 +101,7 @@ def test_an_interrupted_command_tells_it_everywhere(tmp_path, monkeypatch, capsy
     monkeypatch.setattr(Runner, "run", interrupted)
     assert main(["battery", str(APP), choice, f"--runs={tmp_path}", f"--summary={tmp_path / 'summary'}"]) == 130
     assert campaign.read(tmp_path).sightings == {"run": Sighting(episodes=204, since=last_fault)}
-    says = "there is no verdict; 204 episodes differed from the standard, "
+    says = "there is no verdict; 204 episodes had unexpected effects, "
     assert capsys.readouterr().out.splitlines()[-1].startswith(f"INCOMPLETE: {says}")
     for name in ("summary", "battery.md", "campaign.html", "junit.xml"):
         text = (tmp_path / name).read_text()

@@ -10,7 +10,7 @@ from rich.console import Console
 
 from onceproof.harness.base import progress as progress_module
 from onceproof.harness.base import waits
-from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.deadlines import await_at_most, until, until_none
 from onceproof.harness.base.progress import NamedProgress, Progress
 
 
@@ -32,7 +32,7 @@ def test_a_silent_wait_is_told_with_its_deadline_and_its_processes(printed):
         progress.about_wait = lambda wait: f"{wait}; worker-1: in JoinGroup"
         progress.phase("work")
         wait_for_line(printed, "waiting")
-    told = r"waiting for worker-1 to commit, for \d+ s so far and at most \d\d s more; last seen: a lag of 12; worker-1"
+    told = r"waiting for worker-1 to commit \(\d+ s so far, at most \d\d s more\); last seen: a lag of 12;\s+worker-1"
     assert re.search(told, printed.getvalue())
 
 
@@ -70,3 +70,35 @@ def test_nothing_is_told_between_runs(printed):
     progress.phase("down")
     until("the watch to end", lambda: all(thread.name != "silence" for thread in threading.enumerate()), deadline_s=60)
     assert "waiting" not in printed.getvalue()
+
+
+def test_a_wait_for_what_need_not_happen_tells_its_own_limit(printed):
+    with Progress(console=Console(file=printed)) as progress:
+        progress.phase("work")
+        assert await_at_most("a retry", lambda: "waiting" in printed.getvalue(), 20, lambda: None)
+    assert re.search(r"waiting for a retry \(\d+ s so far, at most (20|1\d) s more\)\n", printed.getvalue())
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "; ".join(f"worker-{worker}: its OffsetCommit has had no answer for 12 s" for worker in range(4)),
+        " ".join(["a-word"] * 100),
+    ],
+    ids=["clauses", "words"],
+)
+def test_a_long_line_is_broken_to_fit_and_loses_nothing(printed, text):
+    Progress(console=Console(file=printed)).say(text)
+    lines = printed.getvalue().splitlines()
+    assert max(map(len, lines)) <= 120
+    assert printed.getvalue().split()[2:] == text.split()
+
+
+def test_a_line_is_broken_between_its_clauses_and_never_in_a_path(printed):
+    path = "runs/" + "a-long-name/" * 12
+    Progress(console=Console(file=printed)).say(f"the report was not written; it is {path}")
+    assert [line.strip() for line in printed.getvalue().splitlines()] == [
+        "0.0 s  the report was not written;",
+        "it is",
+        path,
+    ]

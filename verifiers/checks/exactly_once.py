@@ -226,7 +226,7 @@ def _judge(tables: Tables) -> Judged:
 
 def _of_kept(tables: Tables, totals: Any) -> Reason:
     those = counted(totals["inputs"], "input|inputs lacks|lack an output that the application may still write")
-    remedy = 'set by = "quiet: SECONDSs" in [done], with more seconds than the application waits before a retry'
+    remedy = 'in [done], set a time such as by = "quiet: 30s" that is longer than the application waits to retry'
     says = f"{those}: {kept_inputs.evidence(tables)}; {remedy}"
     partitions = _partitions(tables, totals["sources"])
     return Reason(kind="stalled", code="inputs-kept", says=says, partitions=partitions, inputs=totals["inputs"])

@@ -174,4 +174,4 @@ def _about(alike: Sequence[_Open], reason: Reason, batching: str) -> Reason:
     if isinstance(first, Difference) and first.cls == "reordered":
         those += " in the order of the records of one key"
         says += f'; order = "none" in [outputs."{first.output}"] allows any order'
-    return replace(reason, says=f"{those} from the standard ({words.example(first)}); {says}")
+    return replace(reason, says=f"{those} from the run without faults ({words.example(first)}); {says}")

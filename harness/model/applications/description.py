@@ -142,7 +142,7 @@ class Description:
             yield "model: cannot be combined with `samples`, whose episodes are the model; allowed: `value` instead"
         yield from self._of_requests()
         if self.done.by == "sentinel":
-            yield "done.by: sentinel; allowed with `samples`: group, quiet: SECONDSs"
+            yield "done.by: sentinel; allowed with `samples`: group, or a time such as `quiet: 10s`"
         for name, output in self.outputs.items():
             if output.selectors or output.partition != "any" or output.most != 1:
                 yield (

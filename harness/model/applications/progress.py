@@ -17,7 +17,7 @@ from pydantic import Field, field_validator
 from onceproof.harness.model.spec import Strict
 
 _READY = "group, reading, log: REGEX, tcp: PORT, replication: SLOTS"
-_DONE = "group, sentinel, quiet: SECONDSs, from 1 to 600"
+_DONE = "group, sentinel, or a time from `quiet: 1s` to `quiet: 600s`"
 _QUIET = re.compile(r"quiet: (\d{1,3})s")
 _PORT_MAX = 65_535
 _SLOTS_MAX = 200

@@ -20,24 +20,13 @@ from rich.live import Live
 from rich.text import Text
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.base.progress import Progress
+from onceproof.harness.base.progress import OF_PHASES, Progress
 from onceproof.harness.base.text import counted, duration, shown
 from onceproof.harness.record.campaign import CampaignRecord
 from onceproof.suite.campaigns.battery.course import Course, State
 
 LOG = "battery.log"
 _STYLES = {"passed": "green", "failed": "bold red", "undecided": "yellow", "running": "bold", "waiting": "dim"}
-_OF_PHASES = {
-    "up": "the cluster is starting",
-    "work": "the application is under test",
-    "heal": "the faults are being undone",
-    "quiesce": "the last effects are awaited",
-    "collect": "the outputs are being read",
-    "control": "a run without faults shows whether a fault is the cause",
-    "reference": "runs without faults give the expected outputs",
-    "verify": "Spark is giving the verdict",
-    "report": "the report is being written",
-}
 _LONG_PHASE_S = 15.0
 _WAIT_ROWS_MAX = 3  # the log has the whole line
 _OTHER_LINES = 6  # of the terminal, which the plans leave free
@@ -94,7 +83,7 @@ class Board(Progress):
 
     def _show_phase(self, name: str) -> None:
         self._began_at[name] = time.monotonic()
-        self.say(name)
+        self._say_phase(name)
         self._live.start()
 
     @property
@@ -106,7 +95,7 @@ class Board(Progress):
         return max(0.0, self._phase_started + load_s - time.monotonic())
 
     def _render(self) -> Group:
-        doing = _OF_PHASES.get(self._phase, "the run has ended")
+        doing = OF_PHASES.get(self._phase, "the run has ended")
         status = Text(f"about {duration(self._course.left_s + self._left_of_control_s)} left; {doing}")
         waits = [Text(shown(self._wait)[: _WAIT_ROWS_MAX * self._console.width], style="dim")] if self._wait else []
         return Group(*_rows(self._course.states, self._console.height - _OTHER_LINES), status, *waits)

@@ -70,12 +70,12 @@ class LastWait:
             if reads_outputs and self._outcome.patience_s and self._program.is_behind():
                 self._changed_at = time.monotonic()
             rested_s = time.monotonic() - self._changed_at
-            differences = counted(len(self._outcome.differences), "difference")
+            differences = f"{counted(len(self._outcome.differences), 'difference')} from the expected effects"
             if patience_s() >= finality.HELD_S and rested_s > finality.SURPLUS_S and not self._has_told:
                 self._has_told = True
                 self._say(
-                    f"the program may still hold work, as in an outbox ({differences} from the standard); waiting "
-                    f"until nothing has changed for {self.seconds_for(patience_s()):.0f} s"
+                    "some effects may still come, as from an outbox; waiting until nothing has changed for "
+                    f"{self.seconds_for(patience_s()):.0f} s"
                 )
             return "" if rested_s >= self.seconds_for(patience_s()) else differences
 

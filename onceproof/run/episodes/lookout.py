@@ -159,7 +159,7 @@ class Lookout:
         if not suspects:
             return False
         episodes = {copy.episode for copy, _ in suspects}
-        self._say(f"{counted(len(episodes), 'episode|episodes differs|differ')} from the standard so far")
+        self._say(f"so far, {counted(len(episodes), 'copy|copies of the samples has|have')} unexpected effects")
         last_wait.note(self._context, EPISODES_SEEN, episodes=len(episodes))
         patience_s = self._patience_s(Outcome(damages=suspects, shared=(), allowed={}))
 
@@ -210,7 +210,7 @@ class Lookout:
 
         until("late effects on the totals", is_decided, deadline_s=_HELD_S + _MARGIN_S, every_s=_LOOK_EVERY_S)
         if wrong:
-            self._say(f"{counted(len(wrong), 'total|totals differs|differ')} from the standard so far")
+            self._say(f"so far, {counted(len(wrong), 'total|totals has|have')} an unexpected value")
         return bool(wrong)
 
     def _patience_s(self, found: Outcome) -> float:

@@ -76,7 +76,7 @@ class Sweep:
                 why_ended = "the program has failed"
             except DeadlineError as error:
                 self._context.check_aborted()
-                why_ended = "the program has hung"
+                why_ended = "the program has stopped making progress"
                 hung = f"{self._context.standstill(error)}: {error}; {self._context.workers.whereabouts()}"
                 self._context.note(Stalled.of(error, hung))
         tools.bench.rig.write_ledger()
@@ -212,7 +212,7 @@ class Sweep:
                 self._add_uncovered(trial, attempt)
             number = len(self._tried) + len(self._untried)
             total = number + len(self._choice)
-            self._say(f"trial {number} of {total}, {trial.name}: {in_words(ended)}")
+            self._say(f"trial {number} of {total}, sample {trial.name}; {in_words(ended)}")
             if ended.differs and self._trying.lasts(trial, ended):
                 return "an earlier trial has damaged its episode"
         return OUT_OF_TIME if self._left_for_time else ""

@@ -104,10 +104,10 @@ class Trying:
             self._send_calm(trial, calm_needed)
         if not (sure := list(filter(_is_sure, self._differences_of(ended)))):
             return False
-        self._say(f"it has {words.example(sure[0])}")
+        self._say(f"the first difference is {words.example(sure[0])}")
         is_proved = self._episodes.promises.independent or all(difference.is_repeat for difference in sure)
         if not is_proved or any(map(blame.needs_repeats, sure)):
-            self._say(f"repeating that trial {repeats} times, beside episodes without a fault")
+            self._say(f"repeating that trial {repeats} times, and sending the samples without a fault for comparison")
             for number in range(1, repeats + 1):
                 _, repeat = self.attempt(trial, is_repeat=True)
                 self._say(f"repeat {number} of {repeats}: {in_words(repeat)}")
@@ -145,8 +145,8 @@ class Trying:
 def in_words(ended: TrialEnded) -> str:
     """Return how a trial has ended."""
     if ended.differs:
-        return "it differs"
-    return "not reached" if ended.missed else "as usual"
+        return "the effects differ"
+    return "the fault did not strike" if ended.missed else "the effects are as expected"
 
 
 def _is_sure(difference: _AnyDifference) -> bool:

@@ -14,7 +14,7 @@ _QUESTIONS_MAX = 3  # the other pairs are named as a blind spot
 
 def of_swaps(swaps: Swaps, promises: Promises) -> Iterator[Question]:
     """Yield a question for the first pairs whose orders end differently, and one if the program has stopped at one."""
-    yield from (_about_ends(swap, swaps) for swap in swaps.differing(promises)[:_QUESTIONS_MAX])
+    yield from map(_about_ends, swaps.differing(promises)[:_QUESTIONS_MAX])
     if swaps.stopped_at:
         yield _after_stop(swaps.stopped_at, swaps.untried)
 
@@ -23,17 +23,15 @@ def _rule(pair: Pair, rule: PairRule) -> Setting:
     return Setting(("episodes", "pairs"), pair.name, rule)
 
 
-def _about_ends(swap: Swap, swaps: Swaps) -> Question:
+def _about_ends(swap: Swap) -> Question:
     earlier, later = (step + 1 for step in swap.pair)
-    samples = "; ".join(words.of_step(swaps.load.renaming.steps[step]) for step in swap.pair)
-    output, usual, swapped = words.side_by_side(swap.differences[0])[0]
+    contrast = words.contrast(swap.differences[0])
     others = [difference.output for difference in swap.differences[1:]]
-    also = f" They also differ in {words.listed(others)}." if others else ""
+    also = f" The ends also differ in {words.listed(others)}." if others else ""
     return Question(
         name=f"order-{earlier}-{later}",
-        text=f"Nothing keeps samples {swap.pair.name} in order ({samples}). With {earlier} first, {output} has "
-        f"{usual}. With {later} first, it has {swapped}.{also} May they end differently? If not, the program must "
-        "cope with either order.",
+        text=f"Kafka does not keep samples {earlier} and {later} in order. When sample {later} came first, "
+        f"{contrast}.{also} May the end depend on their order? If not, the program must cope with either order.",
         if_yes=[_rule(swap.pair, "either-end")],
         if_no=[_rule(swap.pair, "same-end")],
         if_unanswered=(),

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.line_width import fitted
 from onceproof.harness.cluster.lane_share import WORKER_LANES
 from onceproof.harness.episodes import trial_words
 from onceproof.harness.model.plans import trials
@@ -177,7 +178,7 @@ class BatteryStrategy:
 
     def _announce(self, groups: Sequence[Sequence[Case]]) -> None:
         for group in (group for group in groups if len(group) + len(groups) > 2):
-            self.journal.say(f"in one run: {', '.join(plan.id for plan in group)}")
+            self.journal.say(fitted(f"one run tries these plans: {', '.join(plan.id for plan in group)}"))
 
     @property
     def _first_at_s(self) -> float:
