@@ -3,15 +3,18 @@
     python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N] [--no-skips] [--record] [--release FOLDER]
 
 A part that has passed on this very code is not started again. Within a part, a test is left out if nothing that it used
-has changed since it passed (`tests/changed`). The exit status is 0 if all chosen parts have passed, 1 if one has
+has changed since it passed (`tests/changed`). The files of tests with a cluster are parts too, but all of them run in
+the same few sessions (`tests/live`). The exit status is 0 if all chosen parts have passed, 1 if one has
 failed, 3 if some are left, and 130 after Ctrl-C.
 """
 
 import argparse
 import hashlib
 import json
+import math
 import os
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -21,6 +24,7 @@ from onceproof.cli import values
 from onceproof.report.table import Table
 from tests import interrupts, live_runs
 from tests.changed import plugin
+from tests.live.sessions import Sessions
 
 ROOT = Path(__file__).parents[1]
 _PLUGIN = "tests.changed.plugin"
@@ -32,14 +36,19 @@ _WHOLE_IN_A_RELEASE = ("check", "unit", "releases", "mutants", "replays")  # of 
 _LIVE = (*PYTEST, "-m", "not replayed")
 
 
-def all_parts(seed=None):
+class LiveFile(str):
+    """A part that is a file of tests with a cluster. Each other part is a command."""
+
+    __slots__ = ()
+
+
+def all_parts():
     chaos = sorted(each.relative_to(ROOT) for each in ROOT.glob("tests/chaos/test_*.py"))
-    seeded = [] if seed is None else [f"--chaos-seed={seed}"]
     return {
         "check": ["make", "check"],
         **{each: [*PYTEST, *_IN_TWO, f"tests/{each}"] for each in ("unit", "releases", "mutants")},
         "replays": [*PYTEST, "-m", "replayed", "tests/chaos"],
-        **{f"chaos-{each.stem.removeprefix('test_')}": [*_LIVE, str(each), *seeded] for each in chaos},
+        **{f"chaos-{each.stem.removeprefix('test_')}": LiveFile(each) for each in chaos},
         **{f"ranges-{each}": ["bash", "ci/ranges.sh", each] for each in ("lowest", "highest")},
     }
 
@@ -54,7 +63,7 @@ def release_parts(seed=None):
 
 def _with(command, option):
     """Return a part's command with one more option, if that command is pytest."""
-    return [*command, option] if _PLUGIN in command else command
+    return [*command, option] if isinstance(command, list) and _PLUGIN in command else command
 
 
 def durations(parts):
@@ -80,33 +89,39 @@ def code_name(root):
         return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True, timeout=60).stdout
 
     new = [root / os.fsdecode(each) for each in git("ls-files", "-oz", "--exclude-standard").split(b"\0")]
-    changes = git("diff", "--binary", "HEAD", "--", ":!tests/durations.json") + b"".join(
+    changes = git("diff", "--binary", "HEAD", "--", ":!tests/durations.json", ":!tests/live/times.json") + b"".join(
         bytes(each) + each.read_bytes() for each in new if each.is_file()
     )
     commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
-def run(parts, folder, minutes=None, *, due=(), record=False):
+def run(parts, folder, minutes=None, *, due=(), sessions=None):
     """Run the parts that have not passed, those that were never run first. Print the table, and return the status.
 
     The parts in `due` count for both, even if they are not to be run now.
     """
+    sessions = sessions or Sessions()
     folder.mkdir(parents=True, exist_ok=True)
-    began, file = time.monotonic(), folder / "parts.json"
+    until = math.inf if minutes is None else time.time() + 60 * minutes
+    file = folder / "parts.json"
     results = json.loads(file.read_text()) if file.exists() else {}
-    for name in sorted(parts, key=lambda each: each in results):
-        (result, before_s), start = results.get(name, ("", 0)), time.monotonic()
-        if result == "passed" or (minutes is not None and start - began >= minutes * 60):
+    commands = {name: part for name, part in parts.items() if not isinstance(part, LiveFile)}
+    for name in sorted(commands, key=lambda each: each in results):
+        result, before_s = results.get(name, ("", 0))
+        if result == "passed" or time.time() >= until:
             continue
         sys.stderr.write(f"{folder.parent.name}: {name}\n")
-        status = interrupts.status_of(_with(parts[name], "--again") if record else parts[name], cwd=ROOT)
-        results[name] = ("failed" if status else "passed", round(before_s + time.monotonic() - start))
+        start = time.monotonic()
+        status = interrupts.status_of(_with(parts[name], "--again") if sessions.record else parts[name], cwd=ROOT)
+        seconds = round(time.monotonic() - start)
+        results[name] = ("failed" if status else "passed", before_s + seconds)
         file.with_suffix(".new").write_text(json.dumps(results, indent=1))
         file.with_suffix(".new").replace(file)
-        if record and not status:
-            known = json.loads(DURATIONS.read_text()) | {name: results[name][1] - before_s}
-            DURATIONS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
+        if sessions.record and not status:
+            _record(name, seconds)
+    if files := {str(part): name for name, part in parts.items() if name not in commands}:
+        results |= _run_live(files, sessions, until)
     rows = [(name, *map(str, results.get(name, ("not run", "")))) for name in due or parts]
     rows.append(("together", "", str(sum(int(seconds or 0) for _, _, seconds in rows))))
     sys.stdout.write(f"{Table(('part', f'on {folder.name}', 'seconds'), rows).markdown()}\n")
@@ -114,18 +129,36 @@ def run(parts, folder, minutes=None, *, due=(), record=False):
     return 1 if "failed" in found else 3 if "not run" in found else 0
 
 
+def _run_live(parts_by_file, sessions, until):
+    """Return the status and the seconds of each part. A failure is printed again, since it may be hours old."""
+    results = {}
+    for file, result in sessions.run(list(parts_by_file), until).items():
+        name = parts_by_file[file]
+        results[name] = (result.status, round(result.wall_s))
+        if sessions.record and result.status == "passed":
+            _record(name, round(result.wall_s))
+        for test, failure in result.failures.items():
+            sys.stdout.write(f"FAILED {test}\n{failure}\n\n")
+    return results
+
+
+def _record(part, seconds):
+    known = json.loads(DURATIONS.read_text()) | {part: seconds}
+    DURATIONS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
+
+
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.parts", description=__doc__.splitlines()[0])
     parser.add_argument("words", nargs="*", metavar="WORD", help="run only the parts whose name has one of these")
     parser.add_argument("--shard", default="1/1", metavar="K/N", help="run the share of the Kth of N machines")
-    parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part after so long")
+    parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part or live test after so long")
     parser.add_argument("--seed", type=values.seed, help="of the chaos tests")
     parser.add_argument("--no-skips", action="store_true", help="fail a test that cannot run on this machine")
     kind = parser.add_mutually_exclusive_group()
-    kind.add_argument("--record", action="store_true", help=f"write the time of each part to {DURATIONS.name}")
+    kind.add_argument("--record", action="store_true", help="keep the time of each part and of each live test")
     kind.add_argument("--release", type=Path, metavar="FOLDER", help="run a release's parts, with their results here")
     options = parser.parse_args()
-    parts = (release_parts if options.release else all_parts)(options.seed)
+    parts = release_parts(options.seed) if options.release else all_parts()
     for word in options.words:
         if not any(word in name for name in parts):
             parser.exit(2, f"PARTS: {word}; allowed: a word of {', '.join(parts)}\n")
@@ -146,7 +179,9 @@ def main():
     name += "-no-skips" * options.no_skips
     if options.release:
         return run(chosen, options.release / name, options.minutes, due=parts)
-    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, record=options.record)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    sessions = Sessions(seed=options.seed, no_skips=options.no_skips, record=options.record)
+    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, sessions=sessions)
 
 
 if __name__ == "__main__":

@@ -6,25 +6,22 @@ It stops at the first failure. The exit status is 1 then, and otherwise 0, even 
 """
 
 import argparse
-import json
 import math
 import signal
 import subprocess
-import sys
 import time
 from collections import Counter
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
 from onceproof.cli import values
 from tests import interrupts
-from tests.changed import plan
+from tests.changed import plan, processes
 from tests.changed.changes import Changes, Why
+from tests.changed.processes import say
 from tests.changed.records import Records
 
-_PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.changed.plugin", "-q", "--tb=short")
 _FOLDER = Path("build/test-changed")
-_COLLECT_DEADLINE_S = 600
 _PROGRESS_S = 30
 _KINDS = {
     Why.FAILED: "failed the last time",
@@ -33,10 +30,6 @@ _KINDS = {
     Why.DEPENDS: "may depend on a change",
     Why.NO_RECORD: "have no recorded pass",
 }
-
-
-def say(line):
-    print(line, flush=True)  # noqa: T201
 
 
 def _kinds(tests):
@@ -51,24 +44,10 @@ def _edited():
     return {entry[3:] for entry in listed.split("\0")}
 
 
-def _collect(files):
-    """List the tests of these files anew, and return whether pytest could import them all."""
-    say(f"Looking for the tests of {len(files)} files.")
-    command = [*_PYTEST, "--collect-only", "-qq", *files]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=_COLLECT_DEADLINE_S, check=False)
-    if done.returncode:
-        say(done.stdout + done.stderr)
-    return not done.returncode
-
-
 def _start(lane, log, until):
-    chosen = log.with_suffix(".json")
-    chosen.write_text(json.dumps(lane.names()))
-    options = ["--exitfirst", f"--chosen={chosen}", f"--until={until}", *["--untraced"] * lane.tests[0].needs_cluster]
-    files = sorted({test.file for test in lane.tests})
+    options = ["-q", "--exitfirst", *["--untraced"] * lane.tests[0].needs_cluster]
     with log.open("w") as output:
-        command = [*_PYTEST, *options, *files]
-        return subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True)
+        return processes.start(lane.names(), log.with_suffix(".json"), until, options, stdout=output, stderr=output)
 
 
 def _run(lanes, limit_s):
@@ -90,16 +69,7 @@ def _run(lanes, limit_s):
                 say(f"No failure after {told - began:.0f} s; pytest writes to {_FOLDER}.")
             time.sleep(0.1)
     finally:
-        _stop(running.values())
-
-
-def _stop(processes):
-    for process in processes:
-        process.send_signal(signal.SIGINT)
-    for process in processes:
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(interrupts.CLEAN_UP_S)
-        process.kill()
+        processes.stop(running.values())
 
 
 def _lanes(tests, limit_s, *, cluster):
@@ -117,7 +87,7 @@ def _say_what_is_left(tests):
 def run(records, options):
     changes = Changes(records)
     if stale := plan.unlisted(records, changes):
-        if not _collect(stale):
+        if not processes.collect(stale):
             return 1
         changes = Changes(records)  # collecting has recorded further imports
     tests = list(plan.affected(records, changes, _edited()))

@@ -6,17 +6,22 @@ pytest -p tests.changed.plugin tests/unit
 import json
 import linecache
 import os
+import sys
 import time
 from pathlib import Path
 
+import psutil
 import pytest
 
+from tests.changed import reach
 from tests.changed.changes import Changes
 from tests.changed.records import Records
 from tests.changed.tracing import Tracer, arc
 from tests.changed.tree import ALWAYS, PROGRAMS, folders_of
 
 _SPARK = "verifiers/spark/session.py"
+_OF_CHAOS = "onceproof/pytest_plugin.py"
+_FAILURE_MAX = 6_000
 # The variables and options that change what a test does.
 _OF_ALL = ("ONCEPROOF_CASES", "ONCEPROOF_SPARK_SHORTCUTS")
 _OF_CLUSTERS = (
@@ -32,6 +37,7 @@ _OF_CLUSTERS = (
 
 def pytest_addoption(parser):
     parser.addoption("--untraced", action="store_true", help="trace no lines, and count each loaded module as a whole")
+    parser.addoption("--beside-others", action="store_true", help="record no processor time, since others work too")
     parser.addoption("--again", action="store_true", help="run also the tests whose pass still holds")
     parser.addoption("--chosen", type=Path, help="a JSON list of the tests to run, in their order")
     parser.addoption("--until", type=float, default=float("inf"), help="the Unix time after which no test starts")
@@ -63,6 +69,17 @@ def _asks_for_spark(item):
     return "spark" in item.fixturenames or bool(item.get_closest_marker("replayed"))
 
 
+def _is_collected(path):
+    name = Path(path).name
+    return name == "conftest.py" or name.startswith("test_")
+
+
+def _busy_s():
+    """Return the processor time of the whole machine, since brokers and containers are no children of a test."""
+    spent = psutil.cpu_times()
+    return spent.user + spent.nice + spent.system + spent.irq + spent.softirq
+
+
 class Recorder:
     def __init__(self, config):
         given = config.known_args_namespace  # without the seed that a session draws
@@ -73,6 +90,8 @@ class Recorder:
         self._fixtures = {}  # for those that outlive a test: the last instance's label, uses and seconds
         self._shared_s = 0.0
         self._outcomes = set()
+        self._failure = ""
+        self._reached = {}
         self._lines = {}
         self._listed = {}
 
@@ -127,20 +146,30 @@ class Recorder:
         if time.time() > self._options.until:
             pytest.exit("the time is used up", returncode=1 if item.session.testsfailed else 0)
         self._outcomes = set()
+        self._failure = ""
         self._shared_s = 0.0
         request = item._request  # pytest forgets it after the test
         linecache.clearcache()  # a test that inspects source must read it itself
         began = time.perf_counter()
+        busy_s = _busy_s()
         with self._tracer.step() as uses:
             handled = yield
-        seconds = time.perf_counter() - began - self._shared_s
+        wall_s = time.perf_counter() - began
+        is_alone = not (self._options.beside_others or hasattr(item.config, "workerinput"))
+        times = {
+            "seconds": max(wall_s - self._shared_s, 0.0),
+            "wall_s": wall_s,
+            "processor_s": _busy_s() - busy_s if is_alone else None,
+        }
         fixtures = [self._fixtures[each] for each in request._fixture_defs.values() if each in self._fixtures]
-        self._keep_result(item, uses, fixtures, seconds)
+        self._keep_result(item, uses, fixtures, times)
         self._keep_imports()
         return handled
 
     def pytest_runtest_logreport(self, report):
         self._outcomes.add(report.outcome)
+        if report.failed:
+            self._failure += report.longreprtext[-_FAILURE_MAX:]
 
     def pytest_sessionfinish(self, session, exitstatus):
         if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:  # all have passed before
@@ -160,6 +189,9 @@ class Recorder:
                 "needs_cluster": needs_cluster(item),
                 "needs_spark": _asks_for_spark(item),
                 "is_long": bool(item.get_closest_marker("long")),
+                "depends_on_timing": bool(item.get_closest_marker("timing")),
+                "has_fixed_ports": bool(item.get_closest_marker("fixed_ports")),
+                "uses_pool": "chaos_clusters" in item.fixturenames,
                 "limit_s": limit and limit.args[0],
             }
         for file, tests in self._listed.items():
@@ -176,13 +208,15 @@ class Recorder:
                 self._records.imports.put(path, known | keys)
             self._keep_branches(path, uses, only=path)
 
-    def _keep_result(self, item, uses, fixtures, seconds):
+    def _keep_result(self, item, uses, fixtures, times):
         for _, shared, _ in fixtures:
             uses.add(shared)
         file = item.getparent(pytest.Module).nodeid
         ended, living = self._tracer.children.reported()
         keys = self._keys(uses) | ended | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
         keys.update(f"{folder.removeprefix('./')}conftest.py::" for folder in folders_of(file))
+        if self._options.untraced:
+            keys |= self._loaded_for(file)
         needs_spark = _asks_for_spark(item) or f"{_SPARK}::session" in keys or _SPARK in ended
         if needs_spark or keys & {PROGRAMS, _SPARK}:
             keys |= living | {PROGRAMS}
@@ -193,7 +227,8 @@ class Recorder:
             "outcome": next((each for each in ("failed", "skipped") if each in self._outcomes), "passed"),
             "state": self._records.now,
             "variant": self._variant_of(item),
-            "seconds": max(seconds, 0.0),
+            **times,
+            "failure": self._failure,
             "shared": {label: shared_s for label, _, shared_s in fixtures},
             "needs_spark": needs_spark,
             "subjects": [*self._records.subjects(file), *named],
@@ -201,6 +236,15 @@ class Recorder:
         }
         self._records.results.put(name_of(item), result)
         self._keep_branches(name_of(item), uses)
+
+    def _loaded_for(self, file):
+        """Return the loaded modules that a file of tests or a plugin can have imported."""
+        of_pytest = {f"{folder.removeprefix('./')}conftest.py" for folder in folders_of(file)} | {_OF_CHAOS}
+        by_name = {path for path in self._tracer.by_name.copy() if not _is_collected(path)}
+        roots = frozenset({file, *of_pytest, *by_name})
+        if roots not in self._reached:
+            self._reached[roots] = reach.reachable(self._records, roots)
+        return self._reached[roots].intersection(map(self._tree.module, list(sys.modules)))
 
     def _keep_branches(self, name, uses, only=None):
         arcs = {self._tree.key(file): each for file, each in uses.arcs.items()}

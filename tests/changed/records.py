@@ -1,4 +1,4 @@
-"""What is remembered of the tests, in build/test-records.sqlite. Removing that file forgets everything."""
+"""What is remembered of the tests, in a SQLite file below build/. Removing that file forgets everything."""
 
 import json
 import sqlite3
@@ -7,7 +7,7 @@ import zlib
 from tests.changed import outline
 from tests.changed.tree import Tree
 
-FILE = "build/test-records.sqlite"
+FILE = "build/test-records-2.sqlite"  # the number changes with what a record has
 
 
 class Shelf:
@@ -35,7 +35,7 @@ class Records:
 
     - `states`: the digests of all files, for each state in which tests have run.
     - `listings`: for each file of tests, the tests that it had.
-    - `results`: for each test, its last outcome, its seconds, and the keys that it used.
+    - `results`: for each test, its last outcome, its wall and processor time, and the keys that it used.
     - `branches`: for each test, the jumps between lines that it made in each file of the product.
     - `imports`: for each module, the keys that its import used.
     """

@@ -44,10 +44,11 @@ class Uses:
 
 
 class Tracer:
-    """Without `by_line`, nothing is slowed down, and each module that is loaded counts as a whole."""
+    """Without `by_line`, nothing is slowed down. `by_name` has the modules that were imported by a computed name."""
 
     def __init__(self, tree, *, by_line):
         self.imports = {}
+        self.by_name = set()
         self.children = Children(tree)
         self._tree = tree
         self._root = str(tree.root)
@@ -89,8 +90,6 @@ class Tracer:
         for cached, info in before.items():
             if cached.cache_info() != info:
                 uses.add(self._caches[cached])
-        if not self._coverage:
-            uses.keys.update(filter(None, map(self._tree.module, list(sys.modules))))
 
     def close(self):
         if self._coverage:
@@ -176,6 +175,7 @@ class Tracer:
         def import_module(name, *arguments):
             if path := self._tree.module(name):  # it may be loaded already, and then no line runs
                 self._read.add(f"{path}::")
+                self.by_name.add(path)
             return by_name(name, *arguments)
 
         SourceFileLoader.exec_module = exec_module

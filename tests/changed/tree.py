@@ -11,6 +11,7 @@ PROGRAMS = "*programs"
 SOURCE = "*source"
 EVERYTHING = "*everything"
 _ENVIRONMENT = ("requirements.lock", "pyproject.toml")
+_TIMES = ("tests/durations.json", "tests/live/times.json")  # recording them must not end a pass
 _READ_BY_PYTHON = (".py", ".md", ".toml", ".json", ".jsonl", ".xz", ".html", ".css", ".svg", ".png")
 GROUPS = {
     # Arrow and Spark open Parquet files without Python.
@@ -29,7 +30,7 @@ class Tree:
 
     def __init__(self, root):
         self.root = root.resolve()
-        paths = (each for each in _listed(self.root) if (self.root / each).is_file())
+        paths = (each for each in _listed(self.root) if each not in _TIMES and (self.root / each).is_file())
         self.digests = {path: outline.digest((self.root / path).read_bytes()) for path in paths}
         self.folders = {key for path in self.digests for key in folders_of(path)}
         self._keys = {}

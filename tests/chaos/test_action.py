@@ -19,6 +19,7 @@ from tests.github_action import ROOT
 pytestmark = [
     pytest.mark.long,
     pytest.mark.skipif(not (ROOT / ".git").exists(), reason="the action is copied from a checkout"),
+    pytest.mark.fixed_ports,
 ]
 ONE_PLAN = {"quick": "false", "runtime": "local", "arguments": "--only no-faults --junit 'my reports/battery.xml'"}
 

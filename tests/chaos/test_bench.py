@@ -8,7 +8,7 @@ from onceproof.bench import claims, fillings, verify
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.timing]
 
 
 @pytest.mark.chaos

@@ -15,7 +15,7 @@ from onceproof.harness.cluster.docker.containers import engine
 from onceproof.harness.model.scenarios import scenario
 from tests import compose_images
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 PASSWORD = "hush-of-the-shop"
 MIGRATING_SINK = """
 import json, sys, confluent_kafka, psycopg

@@ -20,7 +20,7 @@ from onceproof.harness.model.applications.compose import project
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
 from tests import compose_images
 
-pytestmark = [pytest.mark.long, pytest.mark.containers]
+pytestmark = [pytest.mark.long, pytest.mark.containers, pytest.mark.fixed_ports]
 IMAGE = compose_images.MIRROR + "redis:7"
 
 

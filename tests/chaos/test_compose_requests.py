@@ -24,7 +24,7 @@ from onceproof.harness.record.events import Spawned
 from onceproof.workloads.episodes.http_callee import HttpCallee
 from tests.compose_images import shop
 
-pytestmark = [pytest.mark.long, pytest.mark.containers]
+pytestmark = [pytest.mark.long, pytest.mark.containers, pytest.mark.fixed_ports]
 SERVER = """
 import http.server, sys, urllib.request
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -9,7 +9,7 @@ import pytest
 
 from onceproof.harness.model.scenarios import scenario
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 PROGRAM = Path(__file__).with_name("described_copier.py")
 BY_ORDER = {"input": "json: $.order.id"}
 

@@ -13,7 +13,7 @@ from onceproof.harness.base import listening
 from tests import servers
 from tests.chaos.test_init import onceproof
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.fixed_ports]
 
 
 class Project:

@@ -396,6 +396,7 @@ def test_a_broker_that_dies_by_itself_is_named(chaos: Chaos) -> None:
 
 
 @pytest.mark.chaos
+@pytest.mark.timing
 def test_without_toxiproxy_a_run_ends_at_once(chaos: Chaos) -> None:
     run = chaos.start(quiet_scenario())
 

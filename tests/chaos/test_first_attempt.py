@@ -11,7 +11,7 @@ import pytest
 
 from tests.chaos.test_init import kept_cluster, last_line, onceproof  # noqa: F401  # the first is a fixture
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 NOTICES = '{"id": "N-1001", "text": "road closed"}\n{"id": "N-1002", "text": "ice"}\n'
 
 

@@ -18,7 +18,7 @@ from onceproof.harness.record import campaign
 from tests.chaos.test_init import kept_cluster, onceproof  # noqa: F401
 from tests.chaos.test_requests import SHOP
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 
 
 def at_a_terminal(folder, *arguments, **variables):

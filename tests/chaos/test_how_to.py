@@ -12,7 +12,7 @@ from onceproof.harness.base import paths
 from tests import tutorial
 from tests.chaos import go_programs
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 PROGRAMS = Path(__file__).with_name("how_to")
 
 

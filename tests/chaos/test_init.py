@@ -21,7 +21,7 @@ from onceproof.harness.model.spec import ClusterSpec
 from tests import deployed
 from tests.chaos import wallets
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "how-to" / "your-service.md").read_text()
 ANSWERS = ["--yes=*.latest", "--no=*.repeats", "--no=position"]

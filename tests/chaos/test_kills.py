@@ -9,7 +9,7 @@ from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.events import AtPhase
 from tests.chaos.test_crashes import unruly
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.timing]
 KILL = {"name": "kill-worker", "target": "worker-0", "lasts_s": 1.0}
 
 

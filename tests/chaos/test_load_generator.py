@@ -39,6 +39,7 @@ def test_committed_offsets_are_read_after_the_coordinator_was_away_for_long(chao
 
 
 @pytest.mark.parametrize("ending", [signal.SIGABRT, signal.SIGKILL], ids=lambda ending: ending.name)
+@pytest.mark.timing
 def test_without_its_generator_a_run_ends_at_once(chaos, ending):
     raw = {
         "name": "without-load",

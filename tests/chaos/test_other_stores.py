@@ -56,6 +56,7 @@ def test_a_loss_and_a_duplicate_in_mariadb(chaos, mariadb):
     assert not [each for each in chaos.folder.rglob("*") if each.is_file() and b"hush" in each.read_bytes()]
 
 
+@pytest.mark.timing
 def test_a_command_that_prints_half_a_line_loses_nothing(chaos, mariadb):
     prepare = [*mariadb.client, "-e", "CREATE TABLE {store:rows} (number bigint, amount bigint)"]
     dump = shlex.join([*mariadb.client, "-Ne", "SELECT JSON_OBJECT('number', number) FROM {store:rows}"])

@@ -11,7 +11,7 @@ import pytest
 from onceproof.harness.model.scenarios import scenario
 from tests.chaos.test_init import onceproof
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.fixed_ports]
 
 SHOP = Path(__file__).parents[2] / "applications" / "shop"
 _SAGA = [

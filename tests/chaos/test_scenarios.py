@@ -3,6 +3,7 @@
 `pytest -m chaos` runs those of `QUICK`, and `make test` those of `NOT_LONG`.
 """
 
+import json
 import re
 
 import pytest
@@ -38,8 +39,13 @@ def case(name: str):
     return pytest.param(name, marks=marks if name in NOT_LONG else [*marks, pytest.mark.long])
 
 
+def cluster_of(name: str):
+    """Scenarios with the same table follow each other, so that the pool need not start its cluster again."""
+    return json.dumps(scenario.tables(ALL[name]).get("cluster", {}), sort_keys=True), name
+
+
 @pytest.mark.chaos
-@pytest.mark.parametrize("name", [case(name) for name in dict.fromkeys([*QUICK, *sorted(ALL)])])
+@pytest.mark.parametrize("name", [case(name) for name in dict.fromkeys([*QUICK, *sorted(ALL, key=cluster_of)])])
 def test_scenario(chaos: Chaos, name: str) -> None:
     chaos.check(ALL[name])
 

@@ -14,7 +14,7 @@ from onceproof.suite.campaigns.battery import plans as battery
 from onceproof.suite.execution import sharing
 from onceproof.suite.execution.runner import Runner
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.timing]
 EXAMPLE = paths.scenarios_dir().parent / "applications" / "confluent-kafka"
 
 

@@ -41,6 +41,7 @@ def test_a_loss_and_a_duplicate_in_a_delta_table(chaos):
     assert told.count("a row of the Delta table lake") == 2 and any(each.startswith("version ") for each in told)
 
 
+@pytest.mark.timing
 def test_what_cannot_be_read_ends_the_run_at_once(chaos):
     raw = described({"store": "iceberg"}, TARGET="{store:lake}/below") | {"done": {"by": "sentinel"}}
     results = chaos.run(scenario.parse(raw, where="test"))

@@ -8,7 +8,7 @@ from onceproof.harness.cluster import pool
 from onceproof.harness.model.spec import ClusterSpec
 from tests import tutorial
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
 
 
 def test_the_tutorial(tmp_path, chaos_clusters):

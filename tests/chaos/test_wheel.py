@@ -14,7 +14,7 @@ from tests import tutorial
 from tests.chaos import guided_tour
 from tests.unit.test_package import ROOT, build
 
-pytestmark = [pytest.mark.long, pytest.mark.containers]  # `spark up` needs them
+pytestmark = [pytest.mark.long, pytest.mark.containers, pytest.mark.fixed_ports]  # `spark up` needs them
 
 
 @pytest.fixture

@@ -63,7 +63,8 @@ def test_all_recordings_together_stay_small():
 
 
 def test_each_file_of_tests_is_in_a_part():
-    named = {parts.ROOT / word for command in parts.all_parts().values() for word in command if "tests/" in word}
+    words = (word for part in parts.all_parts().values() for word in (part if isinstance(part, list) else [part]))
+    named = {parts.ROOT / word for word in words if "tests/" in word}
     assert [each for each in parts.ROOT.glob("tests/**/test_*.py") if named.isdisjoint((each, *each.parents))] == []
 
 
