@@ -20,8 +20,8 @@ def of_standard(
 ) -> Iterator[str]:
     """Yield each blind spot as a sentence."""
     yield (
-        "each episode is compared with what the program itself made of the samples, and has their times; so a mistake "
-        "that it always makes is not found, and neither is one that needs other inputs or a window to close"
+        "what the program makes of your samples without faults is taken as right; so a mistake that it always makes "
+        "is not found, and neither is one that needs other inputs, or later timestamps that close a window"
     )
     if not repeats_a_key:
         yield "no two samples have the same key, so a mistake that needs two records of one key is not found"

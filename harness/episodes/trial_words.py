@@ -14,6 +14,7 @@ from onceproof.harness.record.events import SeenOperation, TrialEnded
 
 _REACHING = ("", "hold", "drop-response", "keep-response")
 _OFFSET_COMMIT = "OffsetCommit of "
+_OF_A_START = ("COMMIT", "CREATE")
 _RESPONSE = "response 2"
 _ENDS_OF_A_CALL = ("response ", "no response")
 
@@ -190,17 +191,22 @@ def _sequel(event: TrialEnded) -> Iterator[str]:
         yield f"It had sent {_listed(commits)} by then."
     if lacking and any(other.label.startswith(_RESPONSE) for other in earlier):
         yield "It had responded to its caller by then."
-    later = [other for other in _lasting(event.operations) if other.at > since]
+    later = [other for other in _lasting(event.operations) if other.at > since and not _is_housekeeping(other, event)]
     if later:
         yield f"Then it sent {_listed([*dict.fromkeys(map(target_of, later))])}."
     else:
-        yield "No later write reached a server."
+        yield "No later write changed any data."
     if lacking:
         yield f"{_listed(lacking)} never reached {'its server' if len(lacking) == 1 else 'their servers'}."
     if rarer := [target for target in rarer_writes(event) if target not in lacking]:
         yield f"{_listed(rarer)} arrived less often than without a fault."
     if repeated := repeated_writes(event):
         yield f"{_listed(repeated)} arrived more often than without a fault."
+
+
+def _is_housekeeping(operation: SeenOperation, event: TrialEnded) -> bool:
+    """Return whether a write names no data and is not the sample's, as when a restarted program prepares its tables."""
+    return operation.label in _OF_A_START and target_of(operation) not in event.usual
 
 
 def _listed(targets: Sequence[str]) -> str:

@@ -21,7 +21,7 @@ def lines(finding: Finding) -> list[str]:
     if not isinstance(episode := sample.get("episode"), dict):
         return []
     steps = episode["steps"]
-    head = f"{sample['where'].capitalize()}, with the ids of the samples. " if steps else ""
+    head = f"An example is {sample['where']}, a copy of these samples with other ids. " if steps else ""
     table = _columns([HEADS, *episode["effects"]])
     listed = _steps(steps, with_outcomes="request" in sample)
     return [head + episode["faults"], *(_INDENT + line for line in (*listed, *table))]

@@ -17,6 +17,8 @@ _BACKGROUND = (
 )
 _COMMITS = (apis.END_TXN, apis.OFFSET_COMMIT, apis.SHARE_ACKNOWLEDGE)
 _OF_TRANSACTIONS = (apis.ADD_PARTITIONS_TO_TXN, apis.ADD_OFFSETS_TO_TXN, apis.TXN_OFFSET_COMMIT)
+_LATELY_S = 2.0
+_FAILED = "was answered with "
 _NO_ANSWER = "has no answer"
 
 
@@ -69,8 +71,8 @@ class LastRequests:
             self.written_at = at
         last = self._last.get(row["worker"])
         if last is not None and last.at == at:
-            errors = f"with {', '.join(map(error_name, codes))}" if codes else "without an error"
-            self._last[row["worker"]] = _Request(last.api, at, f"was answered {errors}")
+            answer = f"{_FAILED}{', '.join(map(error_name, codes))}" if codes else "was answered without an error"
+            self._last[row["worker"]] = _Request(last.api, at, answer)
 
     def on_close(self, connection: tuple[str, int]) -> None:
         """Note that nothing waits on a connection any more."""
@@ -93,6 +95,11 @@ class LastRequests:
             return "it has sent no request to join a group, produce or commit"
         return f"its last request, {apis.NAMES[last.api]} {max(0.0, now - last.at):.0f} s ago, {last.answer}"
 
+    def is_at_work(self, worker: int, now: float) -> bool:
+        """Return whether a worker has sent a request just now, which has not failed."""
+        last = self._last.get(worker)
+        return last is not None and now - last.at < _LATELY_S and not last.answer.startswith(_FAILED)
+
     def awaited(self, worker: int, now: float) -> str:
         """Return what a stalled worker waits for or has not sent, in words, and then its last request."""
         last, says = self._last.get(worker), self.says(worker, now)
@@ -101,7 +108,7 @@ class LastRequests:
         # The tracker's thread changes these meanwhile, so they are copied.
         pending = [each for requests in list(self._unanswered.values()) for each in list(requests.items())]
         at, api = min(((at, api) for at, (whose, api) in pending if whose == worker), default=(last.at, last.api))
-        if at < last.at:
+        if at < last.at and now - at >= _LATELY_S:
             return f"its {apis.NAMES[api]} has had no answer for {now - at:.0f} s; {says}"
         commit, sent_at = self._commits.get(worker, (last.api, None))
         if last.answer == _NO_ANSWER or commit == last.api:

@@ -24,7 +24,8 @@ _OWN = {
     "matrix": Link("matrix", "matrix.html"),
     "hunt": Link("write-up", "hunt.html"),
 }
-_SAYS_MAX, _WITHOUT_SESSION = 400, "the instance was removed from its group before its session ended"
+_SAYS_MAX = 400
+_WITHOUT_SESSION = "onceproof removed the stopped instance from its group, and did not wait for its session to time out"
 
 
 def write(record: CampaignRecord, folder: Path) -> None:

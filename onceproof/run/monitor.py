@@ -44,6 +44,7 @@ from onceproof.harness.record.events import (
 from onceproof.run.description_watch import DescriptionWatch
 
 _EVERY_S = 1.0
+_SWEEP = "-sweep"  # ends the id of that fault
 
 
 class Monitor:
@@ -133,6 +134,8 @@ class Monitor:
     def _text(event: Event) -> str:
         """Return the line for an event on the progress display; empty for events that are not shown."""
         match event:
+            case FaultOutcome() | FaultHealed() if event.fault.endswith(_SWEEP):  # it tells of its trials itself
+                return ""
             case FaultTarget():
                 chosen = f", which is {event.node}" if event.node not in (None, event.role) else ""
                 return f"fault {event.fault}: aimed at {event.role}{chosen}"

@@ -416,10 +416,15 @@ class Run:
             lookout.await_calm_episodes()
 
     def _about_wait(self, wait: str) -> str:
-        """Add what the workers do to the line about a wait, if they run."""
+        """Add what the workers do to the line about a wait, if one of them runs and is not at work."""
         incarnations = self.workers.incarnations
+        tracker = self.workers.tracker
+        now = time.monotonic()
+        idle = [
+            worker for worker in incarnations.workers if not (tracker and tracker.last_requests.is_at_work(worker, now))
+        ]
         with suppress(LookupError):
-            if self._on_cluster and any(incarnations.process(worker).running for worker in incarnations.workers):
+            if self._on_cluster and any(incarnations.process(worker).running for worker in idle):
                 wait = f"{wait}; {self.workers.whereabouts()}"
         return self._redact(wait)[:_WAIT_LINE_MAX]
 

@@ -51,7 +51,7 @@ def test_a_drawn_program_leaves_only_the_questions_that_need_a_query(observed, t
     seen = observed(owner.install(tmp_path / "program"), owner.export_samples(tmp_path))
     drafted = draft.write(seen, tmp_path, Answers(ask=owner.answer), print)
     assert ([each.name for each in drafted.questions], drafted.refusal) == (left_open, "")
-    assert left_open or drafted.judgement[0].endswith("episodes of the trial have the expected effects.")
+    assert left_open or drafted.judgement[0].endswith("copies of your samples had the expected effects.")
     tables = tomllib.loads(drafted.text)
     assert set(tables["inputs"]) == set(owner.names.sources)
     assert owner.names.target in tables["outputs"]

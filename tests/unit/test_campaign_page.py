@@ -47,7 +47,7 @@ def test_lines_whose_cells_are_not_certain_stay_as_they_are(says, tmp_path):
 def test_a_remark_has_no_line_of_the_table():
     says = ["one is lost", *told(EFFECTS)]
     remark = campaign_page.cells(Outcome(case="kill", status="failed", says=says))[2]
-    assert remark == "one is lost; Episode 3, with the ids of the samples. It had a kill."
+    assert remark == "one is lost; An example is episode 3, a copy of these samples with other ids. It had a kill."
 
 
 @pytest.mark.long

@@ -52,7 +52,7 @@ def test_a_copy_gets_episodes_and_no_question(service):
     assert (found["outputs"], found["effects"]) == ({"out": {"partitions": 8}}, {"complete": True})
     assert (found["app"]["position"], found["app"]["guarantee"]) == ("in-transaction", "exactly-once")
     assert found["workload"]["workers"] == 2
-    assert service.drafted.judgement[0].endswith("all 41 episodes of the trial have the expected effects.")
+    assert service.drafted.judgement[0].endswith("all 41 copies of your samples had the expected effects.")
 
 
 def test_a_topic_that_the_samples_do_not_reach_is_still_compared(service):

@@ -169,7 +169,7 @@ def test_only_a_quick_battery_does_not_wait_for_long_timeouts(paper, quick):
     done = paper.battery(quick=quick)
     assert ("zombie@offsets-sent" in done.left) == quick
     assert paper.faults["zombie@produced"][0].get("skip_session", False) == quick
-    assert ("zombie@produced, the instance was removed from its group" in done.page()) == quick
+    assert ("zombie@produced, onceproof removed the stopped instance" in done.page()) == quick
     assert "kill-worker@produced" in done.without_session
 
 

@@ -599,6 +599,15 @@ def test_a_stall_names_the_request_that_never_came_or_was_never_answered(client)
     assert awaited() == "it has sent no EndTxn for 31 s; "
 
 
+def test_a_worker_is_at_work_just_after_a_request_that_has_not_failed(client):
+    last_requests = client.tracker.last_requests
+    assert not last_requests.is_at_work(0, client.now)
+    client.produce(0)
+    assert (last_requests.is_at_work(0, client.now), last_requests.is_at_work(0, client.now + 30)) == (True, False)
+    client.end(error=51)
+    assert not last_requests.is_at_work(0, client.now)
+
+
 def test_the_errors_of_a_produce_are_remembered(client):
     client.produce(-1, error=10)
     assert client.tracker.last_requests.refused_at.keys() == {10}

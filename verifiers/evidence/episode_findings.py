@@ -27,12 +27,12 @@ from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.evidence.trial_causes import Trials
 
 _SAYS: Mapping[Class, str] = {
-    "lost": "episodes lack effects in {} that the samples have without faults",
-    "duplicate": "episodes have effects in {} more often than the samples have them without faults",
-    "wrong-aggregate": "episodes end with other values in {} than the samples do without faults",
-    "corrupted": "episodes have effects in {} that the samples do not have without faults",
-    "reordered": "episodes have the records of a key of {} in another order than without faults",
-    "phantom": "episodes have effects in {} of a request that was rejected, or whose rows were never committed",
+    "lost": "effects are missing from {} that the same inputs have without faults",
+    "duplicate": "effects occur in {} more often than for the same inputs without faults",
+    "wrong-aggregate": "values in {} end otherwise than for the same inputs without faults",
+    "corrupted": "effects occur in {} that the same inputs do not have without faults",
+    "reordered": "the records of a key of {} are in another order than without faults",
+    "phantom": "effects occur in {} of a request that was rejected, or whose rows were never committed",
 }
 _MODES = {
     "burst": "in one burst",
@@ -114,7 +114,7 @@ def _key_of(trial: TrialEnded | None) -> Sample:
 
 def _in_trial(trial: TrialEnded) -> str:
     ids = words.listed(f"{path.removeprefix('value.')}={value}" for path, value in trial.ids.items())
-    return f"It had the trial {trial.trial}." + (f" That step had {ids}." if ids else "")
+    return f'It met the trial "{trial.trial}".' + (f" The ids of that step were {ids}." if ids else "")
 
 
 def _note_on_step(step: int, difference: Difference) -> str:

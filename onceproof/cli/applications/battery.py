@@ -17,6 +17,7 @@ from typing import Any
 from onceproof.cli import campaigns, commands, scenarios, terminal, values
 from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.line_width import fitted
 
 _RUNS = Path("runs/battery")
 _HELP = CommandHelp(
@@ -139,7 +140,7 @@ def command(options: argparse.Namespace) -> int:
         commands.say("\n".join([*battery_board.conclusion(record), *next_step]))
         details = []
     else:
-        details = [done.page(brief=True).partition("\n")[2], *[done.left_line] * options.quick, *next_step]
+        details = [done.page(brief=True).partition("\n")[2], *[fitted(done.left_line)] * options.quick, *next_step]
     status = commands.AS_EXPECTED if done.held else commands.NOT_AS_EXPECTED
     return campaigns.conclude(options, strategy.journal, record.model_dump(mode="json"), details, status)
 

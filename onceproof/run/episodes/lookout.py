@@ -119,7 +119,7 @@ class Lookout:
             return "" if is_enough else f"{calm_ones:,} of {needed:,.0f} are sent"
 
         with suppress(DeadlineError):  # a control run follows then
-            what = "enough episodes without faults to take the place of a control run"
+            what = "enough load without faults, for comparison"
             deadline_s = calm_s + _MARGIN_S
             until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._episodes.check)
 

@@ -255,7 +255,7 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
         differences = counted(len(found.differences), "difference")
         yield f"By this description, the trial has {differences}; {words.contrast(found.differences[0])}."
     else:
-        yield f"By this description, all {len(load.copies)} episodes of the trial have the expected effects."
+        yield f"By this description, all {len(load.copies)} copies of your samples had the expected effects."
     tables = [output.name for output in load.last if output.is_table]
     for table in sorted(standard.outputs.intersection(tables).difference(standard.reads)):
         states = [on(table, effects) for effects in standard.beginnings]
