@@ -71,9 +71,7 @@ nav:
   - Tutorials:
       - Does my application hold?: tutorials/application.md
       - Does my API lose events?: tutorials/outbox.md
-      - Does my state stay right?: tutorials/state.md
       - Can two events of one user meet?: tutorials/race.md
-      - Did my pipeline lose anything?: tutorials/pipeline.md
       - Does this Kafka release hold?: tutorials/release.md
   - How to test your application:
       - Install onceproof: how-to/install.md
@@ -88,6 +86,7 @@ nav:
       - A Flink jar: how-to/flink.md
       - A connector: how-to/connector.md
       - A Spark job: how-to/spark.md
+      - State against a query: how-to/state.md
       - A sink into Iceberg or Delta: how-to/lake.md
       - A database sink: how-to/database.md
       - Change data capture: how-to/cdc.md
@@ -101,6 +100,7 @@ nav:
       - Resolve an unknown: how-to/unknown.md
       - Write a report for your team: how-to/report.md
   - How to examine production:
+      - Find what was lost: how-to/reconcile.md
       - Watch pipelines: how-to/watch.md
       - Audit transactions: how-to/audit.md
       - Use a Spark cluster: how-to/spark-cluster.md

@@ -1,4 +1,4 @@
-"""A pipeline that loses 40 of 1,000 orders, for `onceproof reconcile` to find (docs/tutorials/pipeline.md).
+"""A pipeline that loses 40 of 1,000 orders, for `onceproof reconcile` to find (docs/how-to/reconcile.md).
 
 It is a test only to get a cluster from onceproof's pytest plugin.
 """

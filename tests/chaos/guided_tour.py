@@ -55,6 +55,37 @@ $ onceproof verify wrong/latest --spark-master $(cat master.txt)
 $ onceproof spark down
 $ onceproof clean
 """)
+WITH_THE_TEMPLATE = tutorial.parsed("""
+$ onceproof init chaos
+chaos/app.toml
+chaos/copier.py
+chaos/test_app.py
+$ cd chaos
+$ onceproof battery app.toml --quick --keep
+1/19 no-faults: valid
+…/19 commit-ahead: valid
+page: runs/battery/campaign.html
+PASSED: nothing was found; 19 plans passed, 15 skipped by --quick, 1 skipped by the description
+$ sed -i.right 's/ rewind(consumer)$/ pass/' copier.py
+$ onceproof battery app.toml --quick --keep     # exit status 1
+1/19 no-faults: valid
+… plans in one run: invalid: lost
+  lost × 1,203: A transaction of worker-… did not seek back …
+FAILED: 1,203 inputs lack an output (no-rewind-after-abort) …
+$ onceproof battery app.toml --only refuse-writes --print >refused.toml
+$ onceproof run refused.toml --keep     # exit status 1
+my-copy-refuse-writes: invalid: lost  (expected valid; the verdict is invalid)
+    …-input/0 offset 222, input number 1358
+$ onceproof trace runs/latest --input 1358
+  generator                sent to input/0, acknowledged at offset 222
+  outputs                  no output of it is visible under read_committed
+  group                    471 was committed on input/0 by worker-1.1 in a transaction of …, so it counts as processed
+  verdict                  lost: inputs below the committed offset lack an output that they should have
+$ mv copier.py.right copier.py
+$ sed -i 's/"rebalances"]/"rebalances", "refuse-writes"]/' test_app.py
+$ pytest -m chaos -k refuse-writes
+… 1 passed, 4 deselected…
+""")
 
 
 def commands():

@@ -5,6 +5,7 @@ import pytest
 from onceproof.harness.base import paths
 from onceproof.harness.model.scenarios import scenario
 from tests import tutorial
+from tests.chaos import guided_tour
 
 NEED_A_CLUSTER = ("onceproof run ", "onceproof trace ", "pytest ", "onceproof battery app.toml --quick ")
 
@@ -13,7 +14,7 @@ NEED_A_CLUSTER = ("onceproof run ", "onceproof trace ", "pytest ", "onceproof ba
 def test_the_commands_that_need_no_cluster(tmp_path, monkeypatch):
     original = (paths.applications_dir() / "confluent-kafka" / "copier.py").read_text()
     reader, seeks_back = tutorial.Reader(tmp_path), []
-    for step in tutorial.steps():
+    for step in guided_tour.WITH_THE_TEMPLATE:
         if not step.command.startswith(NEED_A_CLUSTER):
             reader.follow(step)
         elif not step.command.startswith("onceproof trace "):
@@ -27,7 +28,7 @@ def test_the_commands_that_need_no_cluster(tmp_path, monkeypatch):
 
 def test_the_guide_to_state_shows_the_whole_description():
     shipped = (paths.applications_dir() / "spark-merge" / "app.toml").read_text()
-    assert f"```toml\n{shipped}```" in (tutorial.DOCS / "tutorials" / "state.md").read_text(encoding="utf-8")
+    assert f"```toml\n{shipped}```" in (tutorial.DOCS / "how-to" / "state.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(
