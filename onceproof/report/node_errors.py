@@ -28,6 +28,7 @@ _EXPECTED = ("IOException", "EOFException", "InterruptedException")
 _HANDLED = (
     ("NoSuchFileException", r"Failed atomic move of \S+index "),  # an index that was never used has no file (LazyIndex)
     ("NoSuchFileException", r"Failed to flush file "),  # retention has deleted the segment that it has just rolled
+    ("ConfigException", r"DLQ topic name in share group: \S+ is empty"),  # a retry has outlived its deleted group
 )
 _UNREADABLE = ("UnsupportedVersionException", "InvalidRequestException")
 _TEXT_MAX = 240

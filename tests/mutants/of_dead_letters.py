@@ -1,5 +1,7 @@
 """Mutants of dead letters: a member has given up the last records of a partition, and a broker has copied them."""
 
+from copy import deepcopy
+
 from tests.mutants.catalogue import SHARE, mutant
 from tests.mutants.of_shares import ARCHIVED, REJECT, RELEASE, Last
 
@@ -32,6 +34,15 @@ class Letters:
     def repeat(self, after_ms):
         self.write(self.first["offset"], self.first["timestamp_ms"] + after_ms)
         return self.first_place
+
+    def open_session(self, at, *, broker=None):
+        """Let a member open a share session, which delivers nothing."""
+        row = deepcopy(self.last.fetch)
+        link = f"lane2->{broker or row['link'].rpartition('>')[2]}"
+        row |= {"at": at, "answered": at + 0.0001, "worker": 1, "link": link, "connection": 99}
+        row["request"] |= {"memberId": "another", "topics": [], "shareSessionEpoch": 0}
+        row["response"]["responses"] = []
+        self.run.requests.append(row)
 
     def before_any_fault(self):
         for event in self.run.events:
@@ -95,6 +106,24 @@ def dead_letter_repeated_by_the_next_leader(run):
     letters.last.store(leader_epoch=99, timestamp_ms=letters.stored_ms + 100)
     letters.repeat(500)
     return {}
+
+
+@dead_letter_mutant()
+def dead_letter_repeated_after_a_new_session(run):
+    """Harmless: a dead letter is sent again after its end was stored, but its leader got a new session before that."""
+    letters = Letters(run)
+    letters.open_session(letters.last.fetch["answered"])
+    letters.repeat(500)
+    return {}
+
+
+@dead_letter_mutant()
+def dead_letter_repeated_after_sessions_that_explain_nothing(run):
+    """A dead letter is sent again, and new sessions were opened only at another broker or after its end was stored."""
+    letters = Letters(run)
+    letters.open_session(letters.last.fetch["answered"], broker="broker9")
+    letters.open_session(letters.last.accept["answered"] + 0.2)
+    return {"dead-letter-repeated": letters.repeat(500)}
 
 
 @dead_letter_mutant()

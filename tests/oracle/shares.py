@@ -82,8 +82,21 @@ def _of_dead_letters(case: Case, sent: Row, record: _Record, group: Row) -> None
         at = _on_the_clock(case, later["timestamp_ms"])
         was_disturbed = any(it["event"] == "fault-begins" and it["at"] < at for it in case.run.events)
         may_have_timed_out = later["timestamp_ms"] - earlier["timestamp_ms"] >= 1_000
-        if not has_new_leader and (had_ended or not (was_disturbed or may_have_timed_out)):
+        was_read_again = _was_read_again(case, record, known, sent["offset"], at)
+        if not (has_new_leader or was_read_again) and (had_ended or not (was_disturbed or may_have_timed_out)):
             case.add("dead-letter-repeated", "input", *place)
+
+
+def _was_read_again(case: Case, record: _Record, states: list[Row], offset: int, sent_at: float) -> bool:
+    """Whether a member opened a session at the record's leader after its delivery, and before its end was stored."""
+    ends = (it for it in states if it["state"] == _ARCHIVED and it["first"] <= offset <= it["last"])
+    until = min((_on_the_clock(case, it["timestamp_ms"]) for it in ends), default=sent_at)
+    openings = (row for row in case.run.requests if row["request"]["shareSessionEpoch"] == 0)
+    return any(
+        _broker(opening) == _broker(fetch) and fetch["at"] < opening["at"] <= until
+        for opening in openings
+        for fetch in record.fetches
+    )
 
 
 def _on_the_clock(case: Case, timestamp_ms: int) -> float:

@@ -79,6 +79,11 @@ def test_a_bug_that_only_ends_a_producer_explains_no_stall(hunted_runs):
         ("java.lang.NullPointerException", {"node-exception: NullPointerException Cleaner.clean": "new"}),
         ("java.io.IOException: Connection to 1 was disconnected", {}),
         ("org.apache.kafka.common.errors.NotEnoughReplicasException: 1 of 2", {}),
+        ("org.apache.kafka.common.config.ConfigException: Configured DLQ topic name in share group: g is empty.", {}),
+        (
+            "org.apache.kafka.common.config.ConfigException: DLQ topic id could not be found for share group g",
+            {"node-exception: ConfigException Cleaner.clean": "new"},
+        ),
     ],
 )
 def test_an_unexpected_exception_counts_in_a_valid_run(hunted_runs, thrown, found):

@@ -7,6 +7,7 @@ A partition's leader stores that a record is being archived, writes its dead let
     dead-letter-wrong     a dead letter names an input that was neither rejected nor exhausted, or is no copy of it
 
 The steps are not atomic. A leader sends a dead letter again if it has got no response, and so does the next leader.
+The same leader does too if it reads the state again, which it does after all of its members have lost their sessions.
 """
 
 from collections import defaultdict
@@ -129,7 +130,9 @@ def _repeated(tables: Tables, ledger: ShareLedger, own: Mapping[int, Sequence[De
             sent_at = epoch_s + later.timestamp_ms / 1000
             is_at_once = (later.timestamp_ms - earlier.timestamp_ms) / 1000 < _SHORTEST_TIME_OUT_S
             is_needless = later.timestamp_ms > archived_at[offset] or (is_at_once and sent_at < calm_until)
-            if is_needless and not ledger.is_unsettled(first_delivered, sent_at):
+            ended_at = min(sent_at, epoch_s + archived_at[offset] / 1000)
+            is_resumed = ledger.is_unsettled(first_delivered, sent_at) or ledger.may_have_reloaded(offset, ended_at)
+            if is_needless and not is_resumed:
                 yield _Wrong(REPEATED, offset, {"dead_letter": earlier.written_at, "repeated_at": later.written_at})
 
 

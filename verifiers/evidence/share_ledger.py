@@ -13,6 +13,7 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from typing import Literal, NamedTuple
 
 import numpy as np
@@ -78,7 +79,7 @@ class ShareLedger:
 
     `records` are the offsets that are no markers, and `aborted` those of them in aborted transactions. `stored` is the
     state in the end. `unsettled` has the times at which a leader may have dropped its locks, and `resets` those at
-    which the group's state began anew.
+    which the group's state began anew. `new_sessions` has the requests with which its members opened share sessions.
     """
 
     group: str
@@ -92,6 +93,7 @@ class ShareLedger:
     unsettled: list[float] = field(default_factory=list)
     new_leaders: list[float] = field(default_factory=list)
     resets: list[float] = field(default_factory=list)
+    new_sessions: list[Request] = field(default_factory=list)
     regressions: list[Regression] = field(default_factory=list)
     start_offset: int = 0
     stored: NDArray[np.int64] = field(init=False)
@@ -167,6 +169,17 @@ class ShareLedger:
     def is_unsettled(self, since: float, until: float) -> bool:
         """Return whether a leader may have dropped its locks between two times."""
         return bisect_left(self.unsettled, since) < bisect_left(self.unsettled, until)
+
+    def may_have_reloaded(self, offset: int, until: float) -> bool:
+        """Return whether its leader may have read the stored state again, between an offset's delivery and a time.
+
+        A broker forgets a group's partitions when the last session ends there (SharePartitionManager.onGroupEmpty).
+        """
+        deliveries = [delivery.request for delivery in self.deliveries_of(offset)]
+        since = min((request.at for request in deliveries), default=-inf)
+        leaders = set(map(_broker_of, deliveries))
+        meanwhile = (request for request in self.new_sessions if since < request.at <= until)
+        return any(not leaders or _broker_of(request) in leaders for request in meanwhile)
 
     def ranges(self, *, archived_lost: bool) -> Iterator[ProgressRange]:
         """Yield its progress. With `archived_lost`, what was rejected or is exhausted needs its outputs."""
@@ -252,6 +265,9 @@ def _take_batches(facts: Facts, found: dict[Partition, ShareLedger]) -> None:
 
 
 def _take(request: Request, mine: dict[Partition, ShareLedger]) -> None:
+    if request.body["shareSessionEpoch"] == 0:
+        for ledger in mine.values():
+            ledger.new_sessions.append(request)
     confirmed = share_requests.confirmed(request.api, request.response)
     for place, first, last, kind in share_requests.acknowledgements(request.body):
         if place in mine and kind != RENEW:
@@ -264,6 +280,10 @@ def _take(request: Request, mine: dict[Partition, ShareLedger]) -> None:
     for place in (*failed, *((it.get("name", ""), each) for it in forgotten for each in it["partitions"])):
         if place in mine:
             mine[place].unsettled += [request.at, request.answered or request.at]
+
+
+def _broker_of(request: Request) -> str:
+    return request.link.rpartition(">")[2]
 
 
 def _has_failed(request: Request, result: requests.Body) -> bool:
