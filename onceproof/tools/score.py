@@ -35,7 +35,7 @@ BUGS: Mapping[str, tuple[str, ...]] = {
 }
 
 
-_SEED, _DRAWS = 270_107_000, 40
+_SEED, _DRAWS = 270_108_000, 40
 
 
 class Measured(BaseModel):

@@ -45,7 +45,11 @@ def test_sixty_runs_have_every_kind_of_ingredient_and_each_has_few():
     chosen = {name for _, names in runs for name in names}
     assert chosen >= {"transaction version: 1", "transaction version: 2", "group protocol: consumer", "age: compaction"}
     assert max(len(names) for _, names in runs) < len(chosen) / 3
-    assert not any(each.when for each in faults)
+    aimed = [(each, names) for each, names in runs if any(fault.when for fault in each.faults)]
+    assert aimed and all("theme: ages" in names for _, names in aimed)
+    for each, _ in aimed:
+        outage, abort = (fault for fault in each.faults if fault.when)
+        assert (outage.target[:6], abort.name, abort.when.count) == ("broker", "abort", outage.when.count)
 
 
 def test_an_old_release_gets_no_consumer_protocol_and_a_candidate_a_published_client():

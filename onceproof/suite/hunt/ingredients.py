@@ -3,8 +3,9 @@
 A theme has slots, and the faults say which of them they can fill (`harness/model/plans/ingredients.py`). About every
 other run also has one of the cases that faults supply for hunts, if there are any.
 
-Each ingredient is something that clients, networks, machines or operators do. None is aimed at a transaction or knows
-of a bug. Requests that change a transaction or a log are drawn more often than those that only read.
+Each ingredient is something that clients, networks, machines or operators do. None knows of a bug, and only a long
+outage is aimed at a transaction. Requests that change a transaction or a log are drawn more often than those that
+only read.
 
 A run has one theme, and seldom something of another one: a pipeline that waits for a node or for a time-out sends no
 requests that could race. Each round has all themes.
@@ -41,6 +42,7 @@ from onceproof.suite.hunt.state import Hunt
 from onceproof.suite.hunt.swarm import PROTOCOL, THEME, Swarm
 
 _HELD_S, _RECORDS_PER_S = 10, 300
+_TRANSACTIONS_BEFORE_OUTAGE = 3
 _SHARED = ("retries", "retries", "delays", "time-outs", "outages", "operations")  # one cluster serves all of these
 _ALONE = ("ages", "upgrade", "ages")
 _ANYWHERE = ("retries", "retries", "delays", "time-outs", "operations")  # on any existing cluster
@@ -80,7 +82,10 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
     elif theme == "starts":
         faults += _starts(swarm)
     else:
-        faults += _outages(swarm, long=theme == "ages") if themes & {"outages", "ages"} else ()
+        if theme == "ages":
+            faults += _long_outage(swarm, transactional="mix" in work)
+        elif "outages" in themes:
+            faults += _outages(swarm)
         faults += _operations(swarm, work) if "operations" in themes else ()
     faults += _of_workers(swarm, work) if themes & {"time-outs", "operations", "ages"} else ()
     faults += _late_requests(swarm, work, themes)
@@ -223,13 +228,25 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys
     }
 
 
-def _outages(swarm: Swarm, *, long: bool) -> Iterator[Keys]:
-    """Yield two outages, one after the other; or a `long` one, during which the rest of the cluster ages."""
+def _long_outage(swarm: Swarm, *, transactional: bool) -> list[Keys]:
+    """Return an outage of a broker, during which the rest of the cluster ages.
+
+    It begins amid a transaction that is then aborted, so the broker has its records and misses its end. That of a
+    commit would change nothing that a consumer reads, and the other workers' commits are missed anyway.
+    """
     dice = swarm.dice
-    if long:
-        shape = swarm.one("long outage", {"network": 1, "machine": 4, "network, machine": 1, "machine, machine": 1})
-        yield from _outage(swarm, shape, dice.uniform(3, 6), dice.uniform(18, 30), "broker for long")
-        return
+    shape = swarm.one("long outage", {"network": 1, "machine": 4, "network, machine": 1, "machine, machine": 1})
+    first, *others = _outage(swarm, shape, dice.uniform(3, 6), dice.uniform(18, 30), "broker for long")
+    if not transactional:
+        return [first, *others]
+    del first["at_s"]
+    amid = {"worker": 0, "phase": "produced", "count": _TRANSACTIONS_BEFORE_OUTAGE + 1}
+    return [first | {"when": amid}, *others, {"name": "abort", "when": amid | {"phase": "offsets-sent"}}]
+
+
+def _outages(swarm: Swarm) -> Iterator[Keys]:
+    """Yield two outages, one after the other."""
+    dice = swarm.dice
     for at_s in (dice.uniform(3, 6), dice.uniform(27, 30)):
         shape = swarm.one(
             "outage", {"network": 1, "machine": 1, "network, machine": 6, "machine, machine": 1}, again=True
@@ -256,7 +273,7 @@ def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float, of_brokers: S
     nodes = [f"broker-{each}" for each in dice.sample((1, 2, 3), 2)]
     if kinds == ["network", "machine"] and dice.random() < 0.8:
         nodes[1] = nodes[0]
-    elif kinds and swarm.maybe("node", "controller", 0.2):
+    elif kinds and of_brokers == "broker" and swarm.maybe("node", "controller", 0.2):
         nodes[0] = "controller-leader"
     for kind, node in zip(kinds, nodes, strict=False):
         keys = {"target": node, "at_s": round(at_s, 1), "lasts_s": round(lasts_s, 1)}
