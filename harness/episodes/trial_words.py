@@ -194,8 +194,8 @@ def _sequel(event: TrialEnded) -> Iterator[str]:
     later = [other for other in _lasting(event.operations) if other.at > since and not _is_housekeeping(other, event)]
     if later:
         yield f"Then it sent {_listed([*dict.fromkeys(map(target_of, later))])}."
-    else:
-        yield "No later write changed any data."
+    elif not lacking:
+        yield "No further write of it reached a server."
     if lacking:
         yield f"{_listed(lacking)} never reached {'its server' if len(lacking) == 1 else 'their servers'}."
     if rarer := [target for target in rarer_writes(event) if target not in lacking]:

@@ -59,7 +59,7 @@ def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
     kill = Moment(at=2.5, says="worker-0 is killed", is_kill=True)
     event = trial_ended(f"1: kill before {PAY}", f"{PAY}* -> withhold", f"{COMMIT}*", moments=[kill])
     assert trial_words.account(event) == (
-        f"`OrderPlaced`: killed after `{COMMIT}`, before `{PAY}`. No later write changed any data."
+        f"`OrderPlaced`: killed after `{COMMIT}`, before `{PAY}`. No further write of it reached a server."
     )
 
 
@@ -75,12 +75,12 @@ def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
             "kill before",
             ["OffsetCommit of orders*", "response 201", f"{PAY}* -> withhold"],
             "It had sent `OffsetCommit of orders` by then. It had responded to its caller by then. "
-            f"No later write changed any data. `{PAY}` never reached its server.",
+            f"`{PAY}` never reached its server.",
         ),
         (
             "kill before",
             [f"{PAY}* -> withhold", "CREATE*", "COMMIT*"],
-            f"No later write changed any data. `{PAY}` never reached its server.",
+            f"`{PAY}` never reached its server.",
         ),
         (
             "lose the response to",

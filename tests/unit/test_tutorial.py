@@ -26,9 +26,10 @@ def test_the_commands_that_need_no_cluster(tmp_path, monkeypatch):
     assert [each.name for each in scenario.load(reader.folder / "refused.toml").faults] == ["refuse-writes"]
 
 
-def test_the_guide_to_state_shows_the_whole_description():
+def test_the_guide_to_state_shows_the_end_of_the_description():
     shipped = (paths.applications_dir() / "spark-merge" / "app.toml").read_text()
-    assert f"```toml\n{shipped}```" in (tutorial.DOCS / "how-to" / "state.md").read_text(encoding="utf-8")
+    end = shipped[shipped.index("[outputs.") :]
+    assert f"```toml\n{end}```" in (tutorial.DOCS / "how-to" / "state.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(
