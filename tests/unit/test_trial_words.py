@@ -79,8 +79,8 @@ def test_a_write_that_slips_in_before_the_kill_is_told_as_earlier():
         ),
         (
             "kill before",
-            [f"{PAY}* -> withhold", "CREATE*", "COMMIT*"],
-            f"`{PAY}` never reached its server.",
+            [f"{PAY}* -> withhold", "CREATE*", "COMMIT*", "OffsetCommit of orders*"],
+            f"Then it sent `OffsetCommit of orders`. `{PAY}` never reached its server.",
         ),
         (
             "lose the response to",
