@@ -23,6 +23,7 @@ from onceproof.harness.context.fault import (
     Undo,
     When,
 )
+from onceproof.harness.model.plans.ingredients import Ingredient
 from onceproof.harness.record.events import FaultTarget
 
 
@@ -54,6 +55,7 @@ class Abort:
     name: ClassVar = "abort"
     about: ClassVar = "Makes a worker abort its transaction at a phase, as if its own code had failed."
     params: ClassVar = AbortSpec
+    ingredients: ClassVar = (Ingredient(slot="missed end"),)
 
     def inject(self, context: FaultContext, fault: PlannedFault[AbortSpec]) -> Undo:
         """Tell the worker, which waits at the phase, to abort."""

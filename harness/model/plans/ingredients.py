@@ -18,6 +18,7 @@ from onceproof.harness.model.plans.cases import Keys
 Slot = Literal[
     "broker",  # it fails, and is back within seconds
     "broker for long",  # it fails, and the others age meanwhile
+    "missed end",  # of the transaction that was open when that broker failed
     "controller",
     "network",  # of a node
     "at the start",  # a broker fails while the workers start

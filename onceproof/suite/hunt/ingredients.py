@@ -241,7 +241,8 @@ def _long_outage(swarm: Swarm, *, transactional: bool) -> list[Keys]:
         return [first, *others]
     del first["at_s"]
     amid = {"worker": 0, "phase": "produced", "count": _TRANSACTIONS_BEFORE_OUTAGE + 1}
-    return [first | {"when": amid}, *others, {"name": "abort", "when": amid | {"phase": "offsets-sent"}}]
+    end = _fault(swarm, "missed end") | {"when": amid | {"phase": "offsets-sent"}}
+    return [first | {"when": amid}, *others, end]
 
 
 def _outages(swarm: Swarm) -> Iterator[Keys]:
