@@ -17,13 +17,13 @@ from onceproof.harness.context.fault import (
     Events,
     FaultContext,
     FaultSpec,
+    Ingredient,
     Key,
     Pipeline,
     PlannedFault,
     Undo,
     When,
 )
-from onceproof.harness.model.plans.ingredients import Ingredient
 from onceproof.harness.record.events import FaultTarget
 
 
