@@ -182,9 +182,12 @@ class Course:
         log, broker = self._roles.partition(request.receiver), self._roles.brokers[request.receiver]
         is_loading = partial(_slow_loading.is_loading, self._context, log, broker)
         self._roles.move(request.receiver)
+        self.missed = f"{request.receiver} kept its role after another broker had got it"
         self._await(f"{request.receiver} to resign", lambda: is_loading() is None)
         self._roles.give(request.receiver, broker)
+        self.missed = f"{request.receiver} did not take its role back"
         self._await(f"{request.receiver} to be elected again", lambda: is_loading() is not None)
+        self.missed = f"{request.receiver} did not respond to {request.name}"
         wire(self._context).release(rule)
         self._await(f"the response to {request.name}", lambda: bool(self._events(RequestAnswered, rule)))
         return _slow_loading.LOAD_IN_PROGRESS in self._events(RequestAnswered, rule)[0].errors or bool(is_loading())
