@@ -387,7 +387,7 @@ class Chaos:
         """The verdict with its findings and reasons, the report, and the command that repeats the run."""
         from onceproof.harness.record.results import place_of
 
-        lines = [f"{results.name}: {results.headline} ({results.expectation})"]
+        lines = [f"{results.name}: {results.verdict_line} ({results.expectation})"]
         for finding in results.findings:
             lines.append(f"  {finding.line}")
             lines += [f"    {place_of(each)}" for each in list(finding.samples)[:3]]

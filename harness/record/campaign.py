@@ -157,6 +157,7 @@ class Outcome(documents.Model):
     - `status`: `passed`, `failed`, `undecided` (its run is `unknown`), `not-reached` (its fault did not take effect),
       `skipped`, or `open` (no run has decided it yet).
     - `headline`: the result of the case in one line.
+    - `verdict_line`: what is shown in its place, if only some outputs have a weaker guarantee.
     - `skipped_by`: what caused the case to be skipped, if that is known.
     - `verdict`: the verdict of the case's run. It is empty if the case was not run.
     - `proof`: what that verdict relies on: Kafka's internal topics too (`full`), or only the `client-protocol`.
@@ -185,6 +186,7 @@ class Outcome(documents.Model):
     case: str
     status: Status = "open"
     headline: str = ""
+    verdict_line: str = ""
     skipped_by: SkippedBy = ""
     verdict: str = ""
     proof: Proof = "full"
@@ -215,6 +217,7 @@ class Outcome(documents.Model):
         fields = {
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
+            "verdict_line": results.verdict_line if results.guarantees else "",
             "verdict": results.verdict,
             "proof": results.proof,
             "found": damage.proved(results.findings) or _first_reason(results.reasons),
@@ -240,7 +243,8 @@ class Outcome(documents.Model):
     @property
     def result(self) -> str:
         """Its headline, or else its status in words."""
-        return self.headline or _WORDS.get(self.status, self.status) + f" by {self.skipped_by}" * bool(self.skipped_by)
+        in_words = _WORDS.get(self.status, self.status) + f" by {self.skipped_by}" * bool(self.skipped_by)
+        return self.verdict_line or self.headline or in_words
 
     @property
     def extent(self) -> str:

@@ -29,7 +29,7 @@ def line(results: Results) -> str:
 
 def headline(results: Results) -> str:
     """Return the verdict of a run with its `line`."""
-    return "; ".join(filter(None, (results.headline, line(results))))
+    return "; ".join(filter(None, (results.verdict_line, line(results))))
 
 
 def proved(findings: Sequence[Finding]) -> str:

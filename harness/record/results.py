@@ -355,6 +355,14 @@ class Results:
         guarantee, a reference run, ledger mode, the client protocol alone, a documented limit of Kafka, or a kill that
         was not aimed. A finding holds whether the kill was aimed or not, so an invalid run does not say that.
         """
+        return self._in_a_line([] if self.guarantee == "exactly-once" else [self.guarantee])
+
+    @property
+    def verdict_line(self) -> str:
+        """The `headline` as it is shown. If only some outputs have a weaker guarantee, it names them."""
+        return self._in_a_line(self._weaker_guarantees()) if self.guarantees else self.headline
+
+    def _in_a_line(self, weaker_guarantees: Sequence[str]) -> str:
         word: str = self.verdict
         if word == "valid" and self.level < 2:
             word += f" at level {self.level}"
@@ -363,7 +371,7 @@ class Results:
         elif word == "unknown":
             word += ": " + ", ".join(sorted({reason.kind for reason in self.reasons}))
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
-        rests = dict.fromkeys(self._weaker_guarantees(), True)
+        rests = dict.fromkeys(weaker_guarantees, True)
         rests["by a reference run"] = self.reference
         rests["ledger mode"] = self.mode == "ledger"
         rests[BY_PROTOCOL] = self.proof == "client-protocol"
@@ -373,9 +381,7 @@ class Results:
         return about + word + (f" ({said})" if said else "")
 
     def _weaker_guarantees(self) -> list[str]:
-        """Return each guarantee below exactly-once, with its outputs unless all have it."""
-        if not self.guarantees:
-            return [] if self.guarantee == "exactly-once" else [self.guarantee]
+        """Return each guarantee below exactly-once, with its outputs."""
         outputs_of = grouped((guarantee, output) for output, guarantee in self.guarantees.items())
         outputs_of.pop("exactly-once", None)
         weaker = []

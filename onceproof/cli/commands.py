@@ -142,7 +142,7 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
 
     colours = {"valid": "green", "unknown": "yellow", "invalid": "red"}
     headline, expectation = (
-        escape(shown(each)) for each in (f"{results.name}: {results.headline}", results.expectation)
+        escape(shown(each)) for each in (f"{results.name}: {results.verdict_line}", results.expectation)
     )
     said = f"[bold {colours[results.verdict]}]{headline}[/]  ({expectation})"
     terminal.console().print(said, soft_wrap=True)

@@ -3,6 +3,7 @@
 import pytest
 
 from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record.campaign import Outcome
 from onceproof.harness.record.results import Results
 from onceproof.verifiers.run_verdict import differing_guarantees
 from tests.chaos import deployed
@@ -26,7 +27,10 @@ def headline(loaded):
         guarantees=differing_guarantees(loaded, loaded.pipeline),
         **empty,
     )
-    return results.headline
+    assert " for " not in results.headline  # programs for earlier releases compare that
+    outcome = Outcome.of("kill", results)
+    assert (outcome.headline, outcome.result) == (results.headline, results.verdict_line)
+    return results.verdict_line
 
 
 @pytest.mark.parametrize(

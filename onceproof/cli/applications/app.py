@@ -66,7 +66,7 @@ def command(options: argparse.Namespace) -> int:
         raise BadInput(f"{options.scenario}: app: missing; allowed: a scenario with a table [app]")
     results, folder = smoke_run.run(options, loaded)
     print_level(results)
-    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    commands.say(f"verdict: {results.verdict_line}; report: {folder / 'report.html'}")
     return commands.AS_EXPECTED if results.verdict == "valid" else commands.NOT_AS_EXPECTED
 
 

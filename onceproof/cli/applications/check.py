@@ -104,7 +104,7 @@ def _run_once(options: argparse.Namespace) -> int:
     else:
         commands.print_results(replace(results, lints=None))
     held = results.lints is not None and lint.print_lints(results) and results.verdict == "valid"
-    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    commands.say(f"verdict: {results.verdict_line}; report: {folder / 'report.html'}")
     if commands.status(results) == commands.FAILED:
         return commands.FAILED
     return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED

@@ -41,7 +41,7 @@ def command(options: argparse.Namespace) -> int:
     """Run the pipeline of a scenario without its faults, print the lints, and return the exit status."""
     results, folder = smoke_run.run(options, smoke_run.load(options))
     held = print_lints(results)
-    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    commands.say(f"verdict: {results.verdict_line}; report: {folder / 'report.html'}")
     return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
 
 

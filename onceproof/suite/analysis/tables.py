@@ -56,7 +56,7 @@ def controls(evidence: Evidence, report: Reports) -> Table | None:
     """Return the runs whose scenarios ask for an anomaly; those that did not show it come first."""
     alike: dict[tuple[str, str], list[Run]] = {}
     for run in (*evidence.having("unexpected"), *evidence.having("expected")):
-        says = run.results.headline if run.results.as_expected else f"NOT as expected: {run.results.expectation}"
+        says = run.results.verdict_line if run.results.as_expected else f"NOT as expected: {run.results.expectation}"
         alike.setdefault((run.results.name, says), []).append(run)
     rows = [(name, str(len(runs)), Link(says, report(runs[0]))) for (name, says), runs in alike.items()]
     return _table(("scenario", "runs", "result"), rows)

@@ -35,13 +35,14 @@ class PlanResult:
     shared: str = ""
     fault: str = ""
     not_aimed: str = ""
+    verdict_line: str = ""
 
     @classmethod
     def of(cls, outcome: Outcome) -> Self:
         """Return the result of a plan that has been tried."""
         same = ("headline", "verdict", "says", "recovery_s", "seconds", "lints", "shared", "fault", "not_aimed")
-        report = Path(outcome.run) / "report.html"
-        return cls(plan=outcome.case, repeat=outcome.command, report=report, **{e: getattr(outcome, e) for e in same})
+        copied = {name: getattr(outcome, name) for name in (*same, "verdict_line")}
+        return cls(plan=outcome.case, repeat=outcome.command, report=Path(outcome.run) / "report.html", **copied)
 
 
 @dataclass(kw_only=True)
@@ -151,4 +152,5 @@ class Battery:
 
 def _row(result: PlanResult) -> list[str | Link]:
     report = Link("report", str(result.report) + f"#fault-{result.fault}" * bool(result.fault))
-    return [result.plan, result.headline, "" if result.recovery_s is None else f"{result.recovery_s:.1f} s", report]
+    recovery = "" if result.recovery_s is None else f"{result.recovery_s:.1f} s"
+    return [result.plan, result.verdict_line or result.headline, recovery, report]

@@ -101,7 +101,7 @@ class Search:
         journal.take_verdict(trial.folder.name, results)
         if results.findings:
             journal.examine(trial.outcome)
-        journal.say(f"{counted(len(trial.met), journal.record.unit)} in one run: {results.headline}")
+        journal.say(f"{counted(len(trial.met), journal.record.unit)} in one run: {results.verdict_line}")
         if results.verdict != "valid":
             for line in (*trial.lines, *what_to_do(results), f"report: {trial.folder / 'report.html'}"):
                 journal.say(f"  {line}")
@@ -112,7 +112,7 @@ class Search:
         if trial.had_neighbours and not self.disturbed:
             self.disturbed = True
             self._journal.say(
-                f"{trial.folder.name} gave this result while other runs were active: {results.headline}; the other "
+                f"{trial.folder.name} gave this result while other runs were active: {results.verdict_line}; the other "
                 "runs may have disturbed it, so onceproof is continuing with one run at a time"
             )
         if (results.findings or not trial.had_neighbours) and trial.outcome not in unexplained:
