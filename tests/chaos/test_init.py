@@ -64,8 +64,10 @@ def test_the_page_drafts_its_description_which_finds_the_mistake_and_passes_the_
     assert drafted.returncode == 0, drafted.stderr
     assert tomllib.loads((shop / "chaos" / "app.toml").read_text()) == tomllib.loads(block("toml"))
     assert "".join(block("console").splitlines(keepends=True)[1:-2]) in drafted.stdout
-    killed = onceproof(shop / "chaos", "battery", "app.toml", "--only", "kill-worker", "--quiet")
-    assert killed.stdout.splitlines()[-1].startswith("FAILED: wrong-aggregate")
+    killed = onceproof(shop / "chaos", "battery", "app.toml", "--quick", "--quiet")
+    headline = killed.stdout.splitlines()[-1]
+    assert headline.startswith("FAILED: wrong-aggregate")
+    assert "killed after `COMMIT of totals`, before `OffsetCommit of orders`" in headline
     program = shop / "totals.py"
     program.write_text(program.read_text().replace('os.environ.get("REMEMBER")', '"yes"'))
     assert last_line(shop / "chaos").startswith("PASSED")
