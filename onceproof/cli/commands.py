@@ -141,9 +141,8 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
     from onceproof.report import story
 
     colours = {"valid": "green", "unknown": "yellow", "invalid": "red"}
-    headline, expectation = (
-        escape(shown(each)) for each in (f"{results.name}: {results.verdict_line}", results.expectation)
-    )
+    headline = escape(shown(f"{results.name}: {results.verdict_line}"))
+    expectation = escape(shown(results.expectation))
     said = f"[bold {colours[results.verdict]}]{headline}[/]  ({expectation})"
     terminal.console().print(said, soft_wrap=True)
     if extent := damage.line(results):

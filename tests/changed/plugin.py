@@ -69,6 +69,10 @@ def _asks_for_spark(item):
     return "spark" in item.fixturenames or bool(item.get_closest_marker("replayed"))
 
 
+def _conftests_of(file):
+    return [f"{folder.removeprefix('./')}conftest.py" for folder in folders_of(file)]
+
+
 def _is_collected(path):
     name = Path(path).name
     return name == "conftest.py" or name.startswith("test_")
@@ -214,7 +218,7 @@ class Recorder:
         file = item.getparent(pytest.Module).nodeid
         ended, living = self._tracer.children.reported()
         keys = self._keys(uses) | ended | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
-        keys.update(f"{folder.removeprefix('./')}conftest.py::" for folder in folders_of(file))
+        keys.update(f"{conftest}::" for conftest in _conftests_of(file))
         if self._options.untraced:
             keys |= self._loaded_for(file)
         needs_spark = _asks_for_spark(item) or f"{_SPARK}::session" in keys or _SPARK in ended
@@ -239,9 +243,8 @@ class Recorder:
 
     def _loaded_for(self, file):
         """Return the loaded modules that a file of tests or a plugin can have imported."""
-        of_pytest = {f"{folder.removeprefix('./')}conftest.py" for folder in folders_of(file)} | {_OF_CHAOS}
         by_name = {path for path in self._tracer.by_name.copy() if not _is_collected(path)}
-        roots = frozenset({file, *of_pytest, *by_name})
+        roots = frozenset({file, _OF_CHAOS, *_conftests_of(file), *by_name})
         if roots not in self._reached:
             self._reached[roots] = reach.reachable(self._records, roots)
         return self._reached[roots].intersection(map(self._tree.module, list(sys.modules)))

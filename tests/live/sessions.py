@@ -37,7 +37,6 @@ class Sessions:
     no_skips: bool = False
     record: bool = False
     times_file: Path = times.FILE
-    options: tuple = ()
 
     def run(self, files, until=math.inf):
         """Start no test after the Unix time `until`, and return the result of each file."""
@@ -61,7 +60,7 @@ class Sessions:
     def _collect(self, files):
         with closing(Records(Path.cwd())) as records:
             stale = [file for file in plan.unlisted(records, Changes(records)) if file in files]
-        return not stale or processes.collect(stale, "--untraced", *self.options)
+        return not stale or processes.collect(stale, "--untraced")
 
     def _tests(self, files):
         """Yield each test with a cluster, its listing, its last result, and why it must run."""
@@ -93,7 +92,7 @@ class Sessions:
 
     def _run_stage(self, sessions, until):
         """Return whether pytest has ended for another reason than a failed test. Each test has its own time limit."""
-        options = ["--untraced", "--verbose", *self.options]
+        options = ["--untraced", "--verbose"]
         if self.seed is not None:
             options.append(f"--chaos-seed={self.seed}")
         if self.no_skips:

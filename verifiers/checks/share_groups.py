@@ -40,8 +40,17 @@ from onceproof.verifiers.evidence.check import (
     explained,
     rows,
 )
-from onceproof.verifiers.evidence.share_holders import Conflict, Conflicts, broker_of
-from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, PENDING, REJECTED, SKIPPED, Delivery, Mask, ShareLedger
+from onceproof.verifiers.evidence.share_holders import Conflict, Conflicts
+from onceproof.verifiers.evidence.share_ledger import (
+    EXHAUSTED,
+    PENDING,
+    REJECTED,
+    SKIPPED,
+    Delivery,
+    Mask,
+    ShareLedger,
+    broker_of,
+)
 
 CLAIM = (
     "each input of a share group is held by one member at a time, and is never delivered again once it is accepted "

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from onceproof.harness.record.requests import Request
 from onceproof.harness.record.share_requests import ACCEPT, REJECT
-from onceproof.verifiers.evidence.share_ledger import Answer, Delivery, ShareLedger
+from onceproof.verifiers.evidence.share_ledger import Answer, Delivery, ShareLedger, broker_of
 
 _NOBODY = -1
 _CLOCK_S = 0.5  # a stored state has the time of the broker's wall clock, and is written after its leader has begun
@@ -110,8 +110,3 @@ def _is_newer(ledger: ShareLedger, delivery: Delivery, ended: Request) -> bool:
     confirmed = (each.request for each in ledger.answers if each.confirmed)
     own = (each for each in confirmed if broker_of(each) == broker_of(delivery.request))
     return since is not None and any(since < each.at and (each.answered or until) < until for each in own)
-
-
-def broker_of(request: Request) -> str:
-    """Return the broker that a request went to."""
-    return request.link.rpartition("->")[2]

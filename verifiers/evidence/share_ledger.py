@@ -177,9 +177,9 @@ class ShareLedger:
         """
         deliveries = [delivery.request for delivery in self.deliveries_of(offset)]
         since = min((request.at for request in deliveries), default=-inf)
-        leaders = set(map(_broker_of, deliveries))
+        leaders = set(map(broker_of, deliveries))
         meanwhile = (request for request in self.new_sessions if since < request.at <= until)
-        return any(not leaders or _broker_of(request) in leaders for request in meanwhile)
+        return any(not leaders or broker_of(request) in leaders for request in meanwhile)
 
     def ranges(self, *, archived_lost: bool) -> Iterator[ProgressRange]:
         """Yield its progress. With `archived_lost`, what was rejected or is exhausted needs its outputs."""
@@ -282,8 +282,9 @@ def _take(request: Request, mine: dict[Partition, ShareLedger]) -> None:
             mine[place].unsettled += [request.at, request.answered or request.at]
 
 
-def _broker_of(request: Request) -> str:
-    return request.link.rpartition(">")[2]
+def broker_of(request: Request) -> str:
+    """Return the broker that a request went to."""
+    return request.link.rpartition("->")[2]
 
 
 def _has_failed(request: Request, result: requests.Body) -> bool:
