@@ -10,6 +10,9 @@ If it leads as soon as it has started, its retention races that copy task. This 
 time. It keeps the topic's local segments until more than half of `retention.bytes` is in both tiers, and sets
 `remote.log.copy.disable`. Then it stops all brokers cleanly and starts them again. It ends when retention has deleted a
 remote segment, which a correct broker does once the load has filled the partition. Uploads then resume.
+
+The load rests during the restart. Under load, retention may be deleting a segment when the second broker stops. Its
+record in `__remote_log_metadata` then lacks replicas, and each broker waits 30 s for it before it ends.
 """
 
 from collections.abc import Sequence
@@ -66,15 +69,16 @@ class ColdRetention:
     aged: ClassVar = ("tiered", "retention-size")
 
     def traits(self, _spec: ColdRetentionSpec, /) -> FaultTraits:
-        """Return that no partition takes writes for a while."""
-        return FaultTraits(stops_commits=True)
+        """Return that no partition takes writes for a while, and that the load goes on with a new producer."""
+        return FaultTraits(stops_commits=True, breaks_producers=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[ColdRetentionSpec]) -> Undo:
-        """Keep the local segments of the topic; the returned function restores its settings."""
+        """Keep the local segments of the topic; the returned function restores its settings and the load."""
         configure = partial(context.cluster.admin.set_topic_config, context.names.topic(fault.spec.topic))
         configure(_LOCAL_RETENTION, _AS_THE_TOPIC)
 
         def undo() -> None:
+            context.workers.processes.resume_load(fault.id)
             configure(_NO_UPLOADS, None)
             configure(_LOCAL_RETENTION, None)
 
@@ -89,6 +93,7 @@ class ColdRetention:
         wait = partial(until, deadline_s=_DEADLINE_S, abort=context.check_aborted)
 
         wait(f"{enough:,.0f} bytes of {name} in both tiers", lambda: all(each.in_both() > enough for each in tiers))
+        context.workers.processes.hold_load(fault.id, {}, rests=True)
         admin.set_topic_config(topic, _NO_UPLOADS, "true")
         context.aborted.wait(_FOLLOWERS_S)
         brokers = [topology.broker(number) for number in context.cluster.brokers]
@@ -99,6 +104,7 @@ class ColdRetention:
         for node in brokers:
             context.node_control.start(node)
         await_in_sync(context, "the restarted brokers to be in sync", deadline_s=_DEADLINE_S)
+        context.workers.processes.resume_load(fault.id)
         wait(f"retention to delete a remote segment of {name}", lambda: not all(each.exists() for each in uploaded))
         context.note(Noted(fault=fault.id, what=RETENTION_RAN, data={"bytes_in_both_tiers": in_both}))
 
