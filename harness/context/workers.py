@@ -88,8 +88,9 @@ class Workers(WorkerSet):
         }
 
     def whereabouts(self) -> str:
-        every = self.incarnations
-        return "; ".join(f"worker-{worker} printed last: {tail(every.process(worker).log)}" for worker in every.workers)
+        logs = {worker: self.incarnations.process(worker).log for worker in self.incarnations.workers}
+        printed = [f"worker-{worker} printed last: {tail(log)}" for worker, log in logs.items() if log.stat().st_size]
+        return "; ".join(printed) or "the workers have printed nothing"
 
     def fixed(self, worker: int) -> list[int] | None:
         """Return the input partitions that a worker has by configuration, or None when its group assigns them."""

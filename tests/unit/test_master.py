@@ -101,6 +101,7 @@ def test_what_is_read_is_told(spark: SparkSession, monkeypatch: pytest.MonkeyPat
     told: list[str] = []
     with reading.told(spark, told.append, total=10):
         until("a line", lambda: told, deadline_s=20)
-    assert told[-1] == "0 of 10 records, 0/s"
-    assert reading.said(5_000_000, 20_000_000, 10.0) == "5,000,000 of 20,000,000 records, 500,000/s, 30 s left"
-    assert reading.said(5_000, 0, 10.0) == "5,000 records, 500/s"
+    assert told[-1] == "Spark has read 0 of 10 records, 0 a second"
+    with_total = "Spark has read 5,000,000 of 20,000,000 records, 500,000 a second, 30 s left"
+    assert reading.said(5_000_000, 20_000_000, 10.0) == with_total
+    assert reading.said(5_000, 0, 10.0) == "Spark has read 5,000 records, 500 a second"

@@ -1,7 +1,7 @@
 """Say how far Spark's tasks are with tables of many records: how many are read, the rate, and the time that is left.
 
     with told(spark, progress.far, total=20_000_000):
-        …                             12,400,000 of 20,000,000 records, 450,000/s, 17 s left
+        …                             Spark has read 12,400,000 of 20,000,000 records, 450,000 a second, 17 s left
 
 Executors report what their tasks have read with each heartbeat (`spark.executor.heartbeatInterval`). Spark's public
 interface does not have that number, so without the shortcuts the tasks of the running stages are counted.
@@ -51,7 +51,7 @@ def said(records: int, total: int, spent_s: float) -> str:
     of, left = (f" of {total:,}" if total else ""), ""
     if total and records:
         left = f", {max(0, total - records) * spent_s / records:.0f} s left"
-    return f"{records:,}{of} records, {records / spent_s:,.0f}/s{left}"
+    return f"Spark has read {records:,}{of} records, {records / spent_s:,.0f} a second{left}"
 
 
 def _records(spark: SparkSession, total: int) -> Callable[[], str]:
