@@ -36,7 +36,7 @@ from onceproof.suite.drafting.questions import Answers
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic
-from onceproof.workloads.episodes.sender import USUAL_ROUTE
+from onceproof.workloads.episodes.placement import USUAL_ROUTE
 from onceproof.workloads.sample_load import Content
 
 ORDERS = [

@@ -24,8 +24,9 @@ from onceproof.harness.record.written import Written
 from onceproof.run.episodes import commit_pace
 from onceproof.run.episodes.commit_pace import CommitPace
 from onceproof.suite.drafting.experiment.candidates import Candidates, fits_columns
+from onceproof.workloads.episodes.placement import Placement, Route
 from onceproof.workloads.episodes.script import Script
-from onceproof.workloads.episodes.sender import Route, Sender
+from onceproof.workloads.episodes.sender import Sender
 from onceproof.workloads.processes.destinations import murmur2
 
 FIRST = 312_000_000
@@ -258,3 +259,22 @@ def test_an_id_inside_a_bytea_leads_to_its_episode():
     effects = EffectReader(renaming, [], Promises(), began_s=time.time()).read([table], 2).of_episodes
     assert effects[0] == effects[1]
     assert unmarked(effects[0][0].cells["payload.id"]) == "A-1"
+
+
+@pytest.mark.parametrize("partitions", [4, 12])
+def test_a_trial_takes_an_episode_whose_keys_reach_their_partitions(partitions):
+    source = Topic("in").source | {"partitions": partitions}
+    steps = [Step(source="in", record={"key": key, "value": "v"}) for key in ("301", "455")]
+    placement = Placement(Script(Renaming(steps, [("in", "key")], FIRST), [source]), [source])
+    route = Route(order=(0, 1), home=0, apart={1: 3})
+    wanted = [("in", 0), ("in", 3)]
+    assert any(placement.place(episode, route).places != wanted for episode in range(300))
+    for first in range(300):
+        assert placement.place(placement.episode_for(route, first), route).places == wanted
+
+
+def test_no_episode_is_skipped_for_a_key_that_is_not_renamed():
+    source = Topic("in").source
+    steps = [Step(source="in", record={"key": "301", "value": {"id": "R-7"}})]
+    placement = Placement(Script(Renaming(steps, [("in", "value.id")], FIRST), [source]), [source])
+    assert [placement.episode_for(Route(order=(0,), home=home), 5) for home in range(4)] == [5] * 4

@@ -7,6 +7,7 @@ import pytest
 
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.run.sweep import bench
+from onceproof.workloads.episodes.placement import Route
 
 DEADLINE_S = 1.0
 
@@ -23,7 +24,7 @@ def await_episodes(monkeypatch, count_unusual, gap_s=0.0):
     monkeypatch.setattr(bench.Bench, "_restless_s", 0.2)
     keys = {"patience_s": lambda: 0.0, "check": lambda: None, "away": str, "abandonment": SimpleNamespace(look=str)}
     waiting = bench.Bench(episodes, SimpleNamespace(busy_at=0.0), **keys)
-    sending = bench.Sending([waiting.new_copy(1) for _ in range(5)], lambda _: None)
+    sending = bench.Sending([waiting.new_copy(Route(order=(0,))) for _ in range(5)], lambda _: None)
     return waiting.await_effects(sending, 1, lambda: gap_s, needs_commits=False)
 
 

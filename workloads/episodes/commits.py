@@ -9,7 +9,7 @@ from confluent_kafka import ConsumerGroupTopicPartitions
 from confluent_kafka.admin import AdminClient
 
 from onceproof.harness.base.connection import Connection
-from onceproof.workloads.episodes.sender import Place
+from onceproof.workloads.episodes.placement import Place
 
 _EVERY_S = 0.05
 _PATIENCE_S = 5

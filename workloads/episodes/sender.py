@@ -4,31 +4,28 @@ All copies of a step have the same timestamp, as they have the same times in the
 would cut some episodes in two. A source with `fresh_timestamps` gets the present time instead.
 """
 
-import random
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import pairwise
 from math import inf
 from types import MappingProxyType
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 from onceproof.harness.episodes import words
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.relative_times import Clock
-from onceproof.harness.episodes.renaming import VARIANTS
 from onceproof.harness.episodes.requests import MissingReference
 from onceproof.workloads.episodes import timers
 from onceproof.workloads.episodes.called_input import CalledInput, Session
 from onceproof.workloads.episodes.caller import Reply, Result
+from onceproof.workloads.episodes.placement import USUAL_ROUTE, Place, Placement, Route
 from onceproof.workloads.episodes.resending import Placed, Resending
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.load import Record
-from onceproof.workloads.processes.destinations import murmur2
 
-Place = tuple[str, int]  # the name of a source, and a partition of it
 Limits = Mapping[int, int]  # how many steps some episodes may have so far
 PAUSE_S = 0.3
 _NO_LIMITS: Limits = MappingProxyType({})
@@ -36,20 +33,6 @@ _PARTITIONS_TRIED = 4
 _FAILURES_MAX = 5
 _TIMER_MARGIN = 0.5  # a step that races with a timer is sent only within this share of its time
 _UNPROVEN_WAIT_S = 1.0  # before a step on another partition, if the program commits no offsets
-
-
-class Route(NamedTuple):
-    """How an episode differs from the usual: the `order` of its steps, and the partition `home` for its records.
-
-    The steps in `apart` go to other partitions.
-    """
-
-    order: Sequence[int] = ()
-    home: int | None = None
-    apart: Mapping[int, int] = MappingProxyType({})
-
-
-USUAL_ROUTE = Route()
 
 
 class Input(Protocol):
@@ -131,7 +114,7 @@ class Sender:
         self.latest_variants: Mapping[int, int] = {}  # those of the tokens of the episode that has begun last
         self._script = script
         self._steps = script.renaming.steps
-        self._key_slots = [script.renaming.key_slots(step) for step in self._steps]
+        self._placement = Placement(script, (target.source for target in inputs.values()))
         self._timer = timers.of_samples(script.renaming)
         self._inputs = inputs
         self._committed = committed
@@ -154,11 +137,13 @@ class Sender:
         commit interval, so the next partitions are then tried too.
         """
         order = route.order or range(copy.length)
+        ordered = route._replace(order=order)
         statuses: list[int] = []
         tried = []
         for shift in range(_PARTITIONS_TRIED if route.home is None else 1):
-            variants: dict[int, int] = {}
-            places = list(self._place_steps(copy, route._replace(order=order), variants, shift))
+            placed = self._placement.place(copy.episode, ordered, is_spread=copy.mode == "spread", shift=shift)
+            variants = placed.variants
+            places = placed.places
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
             session.clock = Clock(self._timestamp_ms / 1000)
             if self._responses is not None:
@@ -258,27 +243,6 @@ class Sender:
         for copy in over:
             copy.length = len(copy.numbers)
             self._finished(copy)
-
-    def _place_steps(self, copy: Copy, route: Route, variants: dict[int, int], shift: int) -> Iterator[Place]:
-        """Yield the partition of each step, and note in `variants` the tokens that make its key hash there."""
-        dice = random.Random(copy.episode)
-        home = (dice.getrandbits(30) if route.home is None else route.home) + shift
-        for index in route.order:
-            step = self._steps[index]
-            if step.call is not None:
-                yield step.source, 0
-                continue
-            partitions = self._inputs[step.source].source["partitions"]
-            is_spread = copy.mode == "spread" and step.record["key"] is not None
-            partition = wanted = (dice.getrandbits(30) if is_spread else route.apart.get(index, home)) % partitions
-            free = [slot for slot in self._key_slots[index] if slot not in variants]
-            for variant in range(VARIANTS if free else 1):
-                variants.update(dict.fromkeys(free, variant))
-                key = self._script.key(step, copy.episode, variants)
-                partition = wanted if key is None else murmur2(key) % partitions
-                if partition == wanted:
-                    break
-            yield step.source, partition
 
     def _is_due(self, episode: _Open, now: float, pause_s: float, patience_s: float) -> bool:
         copy = episode.copy

@@ -25,7 +25,7 @@ from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.standard import Moments
 from onceproof.run.episodes.rig import Look, Rig
 from onceproof.workloads.episodes import timers
-from onceproof.workloads.episodes.sender import Route
+from onceproof.workloads.episodes.placement import Route
 
 _GLANCE_S = 0.05
 _UNSEEN_S = 0.3  # for a step that leaves nothing of its own

@@ -25,8 +25,9 @@ from onceproof.run.episodes.news import News
 from onceproof.workloads.episodes.called_input import CalledInput, usual_statuses
 from onceproof.workloads.episodes.caller import Reply
 from onceproof.workloads.episodes.commits import Commits
+from onceproof.workloads.episodes.placement import USUAL_ROUTE, Placement, Route
 from onceproof.workloads.episodes.script import Script, SpareLoad
-from onceproof.workloads.episodes.sender import USUAL_ROUTE, Limits, Route, Sender
+from onceproof.workloads.episodes.sender import Limits, Sender
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
 
@@ -146,6 +147,10 @@ class Rig:
     ) -> Callable[[Limits], None]:
         """Return what sends episodes as `send` does, but only up to some steps. Some may have `routes` of their own."""
         return partial(self._send, renaming, copies, self._new_sender(renaming, copies, routes=routes))
+
+    def episode_for(self, renaming: Renaming, route: Route, first: int) -> int:
+        """Return the number of the next episode, from `first` on, whose keys hash to the partitions of a route."""
+        return Placement(Script(renaming, self._sources), self._sources).episode_for(route, first)
 
     def send_odd(self, source: str, partition: int, command: Mapping[str, Any]) -> list[tuple[int, int]]:
         """Send a tombstone or a poison record, as `OddRecords` takes it, and return its place. Raises HarnessError."""

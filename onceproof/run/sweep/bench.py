@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from functools import partial
-from itertools import count
 
 from onceproof.harness.base.deadlines import await_at_most, until_none
 from onceproof.harness.base.text import counted
@@ -25,7 +24,8 @@ from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.episodes.recording import Recording, SampleOperations
 from onceproof.run.episodes.rig import Look
 from onceproof.run.sweep.operations import Operations
-from onceproof.workloads.episodes.sender import Limits, Route
+from onceproof.workloads.episodes.placement import Route
+from onceproof.workloads.episodes.sender import Limits
 
 GLANCE_S = 0.04
 _EVERY_S = 0.02
@@ -82,21 +82,23 @@ class Bench:
         self._away = away
         self.abandonment = abandonment
         self._always_lags = episodes.stays_behind
-        self._numbers = count(episodes.first_episode)
         self._errors: dict[Total, Decimal] = {}
         self._has_rested = False
         self.standard: Standard = episodes.effects.standard
         self.rig = episodes.own_rig()
         self.outcome = Outcome(damages=(), shared=(), allowed={})
 
-    def new_copy(self, length: int) -> Copy:
-        """Return an episode with a new number."""
-        self._episodes.first_episode = 1 + (number := next(self._numbers))
-        return Copy(episode=number, length=length, mode="burst")
+    def new_copy(self, route: Route) -> Copy:
+        """Return an episode with a new number, which can follow the route."""
+        number = self._episodes.first_episode
+        if route.home is not None:
+            number = self.rig.episode_for(self._episodes.renaming, route, number)
+        self._episodes.first_episode = number + 1
+        return Copy(episode=number, length=len(route.order), mode="burst")
 
     def record(self, *, only: int | None, is_silent_at_rest: bool = False) -> tuple[SampleOperations, Copy]:
         """Send a whole episode, and return the operations of its steps, or `only` of one. Raises as `Recording`."""
-        copy = self.new_copy(self.standard.steps)
+        copy = self.new_copy(Route(range(self.standard.steps)))
         recording = Recording(
             self.rig,
             self._episodes.renaming,
@@ -117,11 +119,12 @@ class Bench:
     def begin_at(self, step: int, homes: Sequence[int | None]) -> Sending:
         """Do as `begin` does, with an episode on each of these partitions."""
         length = step + 1 if self.standard.allows_short_episodes else self.standard.steps
-        return self._begin([self.new_copy(length) for _ in homes], [Route(home=home) for home in homes])
+        routes = [Route(range(length), home) for home in homes]
+        return self._begin([self.new_copy(route) for route in routes], routes)
 
     def begin_paired(self, route: Route) -> Sending:
         """Begin an episode whose steps wait for nothing but their limit."""
-        return self._begin([replace(self.new_copy(len(route.order)), mode="paired")], [route])
+        return self._begin([replace(self.new_copy(route), mode="paired")], [route])
 
     def _begin(self, copies: Sequence[Copy], routes: Sequence[Route]) -> Sending:
         episodes = [copy.episode for copy in copies]

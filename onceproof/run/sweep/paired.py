@@ -23,7 +23,7 @@ from onceproof.harness.model.applications.effects import Pair
 from onceproof.harness.record.events import PairedEpisodeEnded, TotalMove
 from onceproof.run.sweep.bench import Sending
 from onceproof.run.sweep.tools import Tools
-from onceproof.workloads.episodes.sender import Route
+from onceproof.workloads.episodes.placement import Route
 
 _HELD_BACK_S = 3.0
 

@@ -11,7 +11,7 @@ import random
 from contextlib import contextmanager
 
 from onceproof.harness.episodes.copies import EMPTY, Copy
-from onceproof.workloads.episodes.sender import USUAL_ROUTE
+from onceproof.workloads.episodes.placement import USUAL_ROUTE
 from tests.drawn.services.scheduler import Scheduler, Sleep
 from tests.drawn.services.sender import Episode, Sender
 from tests.drawn.services.servers import BEGAN_S, Servers

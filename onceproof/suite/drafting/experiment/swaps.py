@@ -20,7 +20,7 @@ from onceproof.harness.record.events import PairedEpisodeEnded
 from onceproof.run.episodes.rig import Look, Rig
 from onceproof.run.sweep import pairs
 from onceproof.suite.drafting.experiment.conduct import Load
-from onceproof.workloads.episodes.sender import Route
+from onceproof.workloads.episodes.placement import Route
 
 _BUDGET_S = 15.0  # after which no further pair begins
 _QUIET_S = 0.2
