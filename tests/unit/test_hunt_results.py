@@ -67,6 +67,7 @@ SHOWN = {
     "overflow-retried": dict.fromkeys(("KAFKA-19367", "the stale sequence", "librdkafka#4849"), "known bug"),
     "overflow-cut-off": {"KAFKA-19367": "known bug", "the stale sequence": "known bug"},
     "forgotten-id": {"KAFKA-20310": "known bug"},
+    "forgotten-old-id": {"KAFKA-20310": "known bug"},
     "pre-vote": {},
     "last-replica": {"the last replica standing": "known bug"},
     "older-epoch": {"KAFKA-19446": "known bug", "the sequence of an older epoch": "known bug"},
@@ -477,6 +478,12 @@ def test_an_unknown_producer_id_is_new_unless_a_time_out_has_used_up_its_epochs(
     run = StoredRun(runs / "renewed-id")
     run.states = [replace(each, epoch=min(each.epoch, 7)) for each in run.states]
     assert kinds(run)["client-error: commit INVALID_PRODUCER_ID_MAPPING"] == "new"
+
+
+def test_a_refused_abort_is_new_unless_it_has_changed_the_producer_id(runs):
+    run = StoredRun(runs / "forgotten-old-id")
+    run.states = [replace(state, epoch=min(state.epoch, 7)) for state in run.states]
+    assert kinds(run) == {"client-error: abort INVALID_PRODUCER_ID_MAPPING": "new"}
 
 
 def test_a_gap_in_the_sequence_explains_no_duplicate_without_a_repeated_batch(runs):

@@ -26,12 +26,21 @@ def _open_at(run: StoredRun, symptom: Symptom, *, epoch: int) -> Shown:
     return any((each.name, each.epoch) == ("Ongoing", epoch) and each.at < symptom.first_at for each in run.states)
 
 
-def _next_id_forgotten(run: StoredRun, symptom: Symptom) -> Shown:
-    """Return whether a producer's id is refused after its last epoch was completed without a new id."""
+def _change_of_id_forgotten(run: StoredRun, symptom: Symptom) -> Shown:
+    """Return whether a producer's id is refused right after its last epoch was completed.
+
+    A coordinator that has lost the next id completes it without one. One that has lost the previous id refuses the
+    retry of the EndTxn that has completed it.
+    """
     if not symptom.met("INVALID_PRODUCER_ID_MAPPING"):
         return False
-    own = [each for each in run.states if each.producer in symptom.producers and each.at < symptom.last_at]
-    return any(each.name.startswith("Complete") and each.epoch == FENCING_EPOCH for each in own[-1:])
+    own = [state for state in run.states if state.producer in symptom.producers and state.at < symptom.last_at]
+    if len(own) < 2 or not own[-1].name.startswith("Complete"):
+        return False
+    prepared, completed = own[-2:]
+    has_no_new_id = completed.epoch == FENCING_EPOCH
+    is_retry_of_change = prepared.epoch == FENCING_EPOCH and symptom.first_at < prepared.at
+    return has_no_new_id or is_retry_of_change
 
 
 KNOWN = (
@@ -52,9 +61,9 @@ KNOWN = (
     ),
     Known(
         name="KAFKA-20310",
-        about="If the coordinator moves while a producer gets a new producer id, it forgets the new id, and the "
-        "producer fails.",
+        about="If the coordinator moves while a producer gets a new producer id, it forgets the new or the old id, "
+        "and the producer fails.",
         fixed=(FixedSpec(kafka=">=4.3.0"), FixedSpec(transaction_version=(0, 1))),
-        shown=_next_id_forgotten,
+        shown=_change_of_id_forgotten,
     ),
 )
