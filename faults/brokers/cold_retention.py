@@ -11,8 +11,7 @@ time. It keeps the topic's local segments until more than half of `retention.byt
 `remote.log.copy.disable`. Then it stops all brokers cleanly and starts them again. It ends when retention has deleted a
 remote segment, which a correct broker does once the load has filled the partition. Uploads then resume.
 
-The load rests during the restart. Under load, retention may be deleting a segment when the second broker stops. Its
-record in `__remote_log_metadata` then lacks replicas, and each broker waits 30 s for it before it ends.
+The load slows down until the uploads have caught up, and rests during the restart.
 """
 
 from collections.abc import Sequence
@@ -20,7 +19,8 @@ from functools import partial
 from typing import Annotated, ClassVar
 
 from onceproof.faults.brokers._node import not_in_state, strike_node
-from onceproof.harness.context import aged_topics
+from onceproof.harness.cluster.storage.tiers import Tiers
+from onceproof.harness.context import aged_topics, settled
 from onceproof.harness.context.fault import (
     TOPIC,
     Events,
@@ -34,14 +34,17 @@ from onceproof.harness.context.fault import (
     topology,
     until,
 )
-from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.scenarios import ageing
 from onceproof.harness.record.events import Noted
 
 RETENTION_RAN = "retention-ran"
 _LOCAL_RETENTION, _AS_THE_TOPIC = "local.retention.ms", "-2"  # Kafka pauses uploads only with this value
 _NO_UPLOADS = "remote.log.copy.disable"
+# Shares of retention.bytes.
+_SHARE_STORED = 0.7
 _SHARE_IN_BOTH_TIERS = 0.6
+_SHARE_ONLY_LOCAL = 0.2
+_LAG_MAX = 100  # inputs, whose outputs may still come when the load has stopped
 _FOLLOWERS_S = 2.0  # several intervals of their task, so that no follower takes over with an outdated offset
 _DEADLINE_S = 120.0
 
@@ -85,15 +88,11 @@ class ColdRetention:
         return undo
 
     def hold(self, context: FaultContext, fault: PlannedFault[ColdRetentionSpec], _undo: Undo) -> None:
-        """Pause the uploads, restart the brokers, and wait for retention. Each wait has a deadline of 120 s."""
+        """Pause the uploads, restart the brokers, and wait for retention. A wait ends after 120 s without progress."""
         admin, name = context.cluster.patient_admin, fault.spec.topic
         topic = context.names.topic(name)
         tiers = [aged_topics.tiers(context, place) for place in context.names.pipeline.partitions(name)]
-        enough = _SHARE_IN_BOTH_TIERS * int(admin.topic_setting(topic, "retention.bytes"))
-        wait = partial(until, deadline_s=_DEADLINE_S, abort=context.check_aborted)
-
-        wait(f"{enough:,.0f} bytes of {name} in both tiers", lambda: all(each.in_both() > enough for each in tiers))
-        context.workers.processes.hold_load(fault.id, {}, rests=True)
+        _fill_both_tiers(context, fault, tiers)
         admin.set_topic_config(topic, _NO_UPLOADS, "true")
         context.aborted.wait(_FOLLOWERS_S)
         brokers = [topology.broker(number) for number in context.cluster.brokers]
@@ -103,9 +102,14 @@ class ColdRetention:
         in_both = min(each.in_both() for each in tiers)
         for node in brokers:
             context.node_control.start(node)
-        await_in_sync(context, "the restarted brokers to be in sync", deadline_s=_DEADLINE_S)
+        settled.await_in_sync(context, "the restarted brokers to be in sync", deadline_s=_DEADLINE_S)
         context.workers.processes.resume_load(fault.id)
-        wait(f"retention to delete a remote segment of {name}", lambda: not all(each.exists() for each in uploaded))
+        until(
+            f"retention to delete a remote segment of {name}",
+            lambda: not all(each.exists() for each in uploaded),
+            deadline_s=_DEADLINE_S,
+            abort=context.check_aborted,
+        )
         context.note(Noted(fault=fault.id, what=RETENTION_RAN, data={"bytes_in_both_tiers": in_both}))
 
     def missing(self, fault: PlannedFault[ColdRetentionSpec], events: Events) -> str | None:
@@ -113,6 +117,38 @@ class ColdRetention:
         if events.first(Noted, fault=fault.id, what=RETENTION_RAN) is None:
             return "retention deleted no remote segment after the restart"
         return not_in_state("exited", fault, events, times=len(topology.BROKERS))
+
+
+def _fill_both_tiers(context: FaultContext, fault: PlannedFault[ColdRetentionSpec], tiers: Sequence[Tiers]) -> None:
+    """Stop the load when each partition has enough bytes in both tiers, of which retention cannot take too many.
+
+    On a busy machine, uploads fall behind the load, and retention deletes each segment as soon as it is uploaded. So
+    the load slows down first. It goes on until the uploads have caught up, since only a new record rolls a segment.
+    A broker that is stopped while its retention deletes a segment may wait 30 s for `__remote_log_metadata`.
+    """
+    name = fault.spec.topic
+    processes = context.workers.processes
+    retention_bytes = int(context.cluster.patient_admin.topic_setting(context.names.topic(name), "retention.bytes"))
+    wait = partial(until, deadline_s=_DEADLINE_S, abort=context.check_aborted)
+
+    def is_stored(partition: Tiers) -> bool:
+        return partition.in_both() + partition.only_local() > _SHARE_STORED * retention_bytes
+
+    def is_uploaded(partition: Tiers) -> bool:
+        is_enough = partition.in_both() > _SHARE_IN_BOTH_TIERS * retention_bytes
+        return is_enough and partition.only_local() < _SHARE_ONLY_LOCAL * retention_bytes
+
+    wait(f"the load to fill most of retention.bytes of {name}", lambda: all(map(is_stored, tiers)))
+    processes.trickle_load(trickles=True)
+    try:
+        wait(
+            f"the workers and the uploads of {name} to catch up",
+            lambda: settled.lag(context) < _LAG_MAX and all(map(is_uploaded, tiers)),
+            progress=lambda: tuple(max(partition.uploaded(".log")) for partition in tiers),
+        )
+        processes.hold_load(fault.id, {}, rests=True)
+    finally:
+        processes.trickle_load(trickles=False)
 
 
 FAULT = ColdRetention()

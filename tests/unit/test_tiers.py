@@ -61,6 +61,13 @@ def test_only_what_no_broker_has_is_remote(cluster):
     assert cluster.tiers.local_start() == 30
 
 
+def test_what_is_uploaded_is_in_both_tiers_until_a_broker_deletes_it(cluster):
+    assert (cluster.tiers.in_both(), cluster.tiers.only_local()) == (0, 10_000)
+    cluster.upload((0, 40), (40, 70))
+    cluster.trim(10, 30)
+    assert (cluster.tiers.in_both(), cluster.tiers.only_local()) == (4_000, 3_000)
+
+
 @pytest.mark.parametrize(
     ("retention_bytes", "found"),
     [

@@ -43,6 +43,11 @@ class Tiers:
         batches = (batch for segment in self.uploaded(".log") for batch in segment_file.batches(segment))
         return sum(batch.size for batch in batches if batch.first >= everywhere_from)
 
+    def only_local(self) -> int:
+        """Return the size of the records behind the last uploaded one, on the broker with most. Raises OSError."""
+        uploads = (batch for segment in self.uploaded(".log") for batch in segment_file.batches(segment))
+        return self._local_size(max((batch.last + 1 for batch in uploads), default=0))
+
     def shadowed(self) -> list[transaction_index.Shadowed]:
         """Return the aborted transactions that any index, uploaded or of a broker, may have hidden. Raises OSError."""
         local = (each for folder in self._kept() for each in folder.glob("*.txnindex"))
@@ -58,8 +63,7 @@ class Tiers:
         uploads = (list(segment_file.batches(each)) for each in self.uploaded(".log"))
         retained = [each for each in uploads if each and each[-1].last >= start]
         local_from = max((each[-1].last + 1 for each in retained), default=start)
-        tails = ((it for it in _batches(each) if it.last >= local_from) for each in self._replicas())
-        stored = sum(it.size for each in retained for it in each) + max(sum(it.size for it in each) for each in tails)
+        stored = sum(it.size for each in retained for it in each) + self._local_size(local_from)
         if self.local_start() > local_from:  # a segment has changed tiers meanwhile, and was counted in neither
             return None
         largest = max((each.stat().st_size for folder in self._kept() for each in folder.glob("*.log")), default=0)
@@ -72,6 +76,11 @@ class Tiers:
                 break
             first = base
         return Shortfall(first=first, stored_bytes=stored) if first < start else None
+
+    def _local_size(self, first: int) -> int:
+        return max(
+            sum(batch.size for batch in _batches(replica) if batch.last >= first) for replica in self._replicas()
+        )
 
     def _replicas(self) -> list[Path]:
         return [each / f"{self.topic}-{self.partition}" for each in self.directories.values()]
