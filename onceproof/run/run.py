@@ -420,11 +420,15 @@ class Run:
         incarnations = self.workers.incarnations
         tracker = self.workers.tracker
         now = time.monotonic()
-        idle = [
-            worker for worker in incarnations.workers if not (tracker and tracker.last_requests.is_at_work(worker, now))
-        ]
+
+        def may_be_stuck(worker: int) -> bool:
+            process = incarnations.process(worker)
+            if tracker is None:  # of a built-in worker, only its log can tell anything
+                return process.running and process.log.stat().st_size > 0
+            return process.running and not tracker.last_requests.is_at_work(worker, now)
+
         with suppress(LookupError):
-            if self._on_cluster and any(incarnations.process(worker).running for worker in idle):
+            if self._on_cluster and any(map(may_be_stuck, incarnations.workers)):
                 wait = f"{wait}; {self.workers.whereabouts()}"
         return self._redact(wait)[:_WAIT_LINE_MAX]
 
