@@ -102,7 +102,7 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
     for (count, settings), topics in alike.items():
         context.created.add(topics)
         try:
-            admin.create_topics(topics, partitions=count, replicas=replicas, config=dict(settings))
+            admin.create_topics(topics, partitions=count, replicas=replicas, config=dict(settings), shared=bool(shared))
         except AdminError as error:
             if str(error).startswith("TopicExists"):
                 context.created.disown(topics)

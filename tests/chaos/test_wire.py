@@ -3,6 +3,7 @@
 import struct
 import time
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -10,6 +11,7 @@ from confluent_kafka import Producer
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin_api import plain_requests
+from onceproof.harness.cluster.admin_api.admin import Admin, AdminError
 from onceproof.harness.cluster.lane_share import LaneShare
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.network.request_proxy import Action, Wire
@@ -102,6 +104,40 @@ def test_a_dropped_response_is_asked_for_again(lane: Lane) -> None:
     assert lane.produce() is None
     assert len(lane.events("dropped")) == 1
     assert lane.records() == 1
+
+
+def test_a_change_of_topics_whose_response_is_lost_has_not_failed(lane, monkeypatch):
+    topic = f"{lane.topic}-new"
+    shape = {"partitions": 1, "replicas": 3, "config": {}}
+
+    def lose_response(api, key):
+        monkeypatch.setitem(apis.ALL_KEYS, api, key)
+        lane.wire.rule(f"{api}-{len(lane.journal)}", links=lane.links, action="drop-response", api=api)
+
+    def await_brokers(what, has_it):
+        until(what, lambda: all(has_it() for _ in range(10)), deadline_s=20)
+
+    with closing(Admin(lane.cluster.bootstrap(_LANE), name="lane-test", patient=True)) as admin:
+        lose_response("CreateTopics", 19)
+        admin.create_topics([topic], **shape)
+        await_brokers("the topic", lambda: topic in admin.topics())
+        with pytest.raises(AdminError, match="TopicExists"):
+            admin.create_topics([topic], **shape)
+        lose_response("CreatePartitions", 37)
+        admin.add_partitions(topic, 2)
+        await_brokers("its partitions", lambda: len(admin.partitions(topic)) == 2)
+        with pytest.raises(AdminError, match="InvalidPartitions"):
+            admin.add_partitions(topic, 2)
+        lose_response("DeleteTopics", 20)
+        admin.delete_topics([topic])
+        await_brokers("its deletion", lambda: topic not in admin.topics())
+        with pytest.raises(AdminError, match="UnknownTopicOrPartition"):
+            admin.delete_topics([topic])
+        lose_response("CreateTopics", 19)
+        with pytest.raises(AdminError, match="TopicExists"):
+            admin.create_topics([topic], **shape, shared=True)
+        admin.delete_topics([topic])
+    assert len(lane.events("dropped")) == 4
 
 
 @pytest.mark.long

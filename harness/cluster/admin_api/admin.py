@@ -145,36 +145,58 @@ class Admin:
 
     # Topics
 
-    def create_topics(self, names: Iterable[str], *, partitions: int, replicas: int, config: Mapping[str, str]) -> None:
-        """Create topics with the same number of partitions and replicas and the same configuration."""
-        self._create([self._admin_package.NewTopic(name, partitions, jpype.JShort(replicas)) for name in names], config)
+    def create_topics(
+        self, names: Iterable[str], *, partitions: int, replicas: int, config: Mapping[str, str], shared: bool = False
+    ) -> None:
+        """Create topics with the same number of partitions and replicas and the same configuration.
+
+        On a `shared` cluster, a topic that appears during the call may be somebody else's, and raises AdminError.
+        """
+        new_topics = [self._admin_package.NewTopic(name, partitions, jpype.JShort(replicas)) for name in names]
+        self._create(new_topics, config, shared=shared)
 
     def create_topic_on(self, name: str, replicas: Sequence[int], *, config: Mapping[str, str]) -> None:
         """Create a topic with one partition on these brokers, of which the first is its leader."""
         brokers = jpype.java.util.ArrayList([jpype.JInt(node) for node in replicas])
         self._create([self._admin_package.NewTopic(name, jpype.java.util.Map.of(jpype.JInt(0), brokers))], config)
 
-    def _create(self, new_topics: Sequence[Any], config: Mapping[str, str]) -> None:
+    def _create(self, new_topics: Sequence[Any], config: Mapping[str, str], *, shared: bool = False) -> None:
         options = jpype.java.util.HashMap()
         for key, value in config.items():
             options.put(key, value)
         topics = jpype.java.util.ArrayList()
         for topic in new_topics:
             topics.add(topic.configs(options))
+        are_new = not shared and self.topics().isdisjoint(str(topic.name()) for topic in new_topics)
         try:
-            self._get(self._client.createTopics(topics).all())
+            self._change(self._client.createTopics(topics).all(), "TopicExists", is_needed=are_new)
         except AdminError as error:
             if str(error) != _NO_SOURCE:
+                raise
+
+    def _change(self, future: Any, error_if_done: str, *, is_needed: bool) -> None:
+        """Wait for a change that is not idempotent.
+
+        The client repeats a request whose response is late or lost, and is then told that the change is already made.
+        That is no failure if the change was still needed before the call.
+        """
+        try:
+            self._get(future)
+        except AdminError as error:
+            if not (is_needed and str(error).startswith(error_if_done)):
                 raise
 
     def add_partitions(self, topic: str, count: int) -> None:
         """Add partitions to a topic, so that it has `count`."""
         wanted = jpype.java.util.Map.of(jpype.JString(topic), self._admin_package.NewPartitions.increaseTo(count))
-        self._get(self._client.createPartitions(wanted).all())
+        has_fewer = len(self.partitions(topic)) < count
+        self._change(self._client.createPartitions(wanted).all(), "InvalidPartitions", is_needed=has_fewer)
 
     def delete_topics(self, names: Iterable[str]) -> None:
         """Delete topics; one that does not exist raises AdminError."""
-        self._get(self._client.deleteTopics(_strings(names)).all())
+        names = list(names)
+        all_exist = self.topics().issuperset(names)
+        self._change(self._client.deleteTopics(_strings(names)).all(), "UnknownTopicOrPartition", is_needed=all_exist)
 
     def set_topic_config(self, topic: str, key: str, value: str | None) -> None:
         """Set one configuration key of a topic, or with None remove it; its other keys keep their values (KIP-339).
