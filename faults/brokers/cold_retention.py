@@ -11,7 +11,8 @@ time. It keeps the topic's local segments until more than half of `retention.byt
 `remote.log.copy.disable`. Then it stops all brokers cleanly and starts them again. It ends when retention has deleted a
 remote segment, which a correct broker does once the load has filled the partition. Uploads then resume.
 
-The load slows down until the uploads have caught up, and rests during the restart.
+The load slows down until the uploads have caught up. It and the workers are stopped during the restart, and go on with
+new clients, since librdkafka 2.16.0 sometimes does not recover after all brokers were stopped.
 """
 
 from collections.abc import Sequence
@@ -76,12 +77,12 @@ class ColdRetention:
         return FaultTraits(stops_commits=True, breaks_producers=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[ColdRetentionSpec]) -> Undo:
-        """Keep the local segments of the topic; the returned function restores its settings and the load."""
+        """Keep the local segments of the topic; the returned function restores its settings and the clients."""
         configure = partial(context.cluster.admin.set_topic_config, context.names.topic(fault.spec.topic))
         configure(_LOCAL_RETENTION, _AS_THE_TOPIC)
 
         def undo() -> None:
-            context.workers.processes.resume_load(fault.id)
+            _resume_clients(context, fault)
             configure(_NO_UPLOADS, None)
             configure(_LOCAL_RETENTION, None)
 
@@ -93,6 +94,7 @@ class ColdRetention:
         topic = context.names.topic(name)
         tiers = [aged_topics.tiers(context, place) for place in context.names.pipeline.partitions(name)]
         _fill_both_tiers(context, fault, tiers)
+        _stop_workers(context)
         admin.set_topic_config(topic, _NO_UPLOADS, "true")
         context.aborted.wait(_FOLLOWERS_S)
         brokers = [topology.broker(number) for number in context.cluster.brokers]
@@ -103,7 +105,7 @@ class ColdRetention:
         for node in brokers:
             context.node_control.start(node)
         settled.await_in_sync(context, "the restarted brokers to be in sync", deadline_s=_DEADLINE_S)
-        context.workers.processes.resume_load(fault.id)
+        _resume_clients(context, fault)
         until(
             f"retention to delete a remote segment of {name}",
             lambda: not all(each.exists() for each in uploaded),
@@ -149,6 +151,25 @@ def _fill_both_tiers(context: FaultContext, fault: PlannedFault[ColdRetentionSpe
         processes.hold_load(fault.id, {}, rests=True)
     finally:
         processes.trickle_load(trickles=False)
+
+
+def _stop_workers(context: FaultContext) -> None:
+    incarnations = context.workers.incarnations
+    for worker in incarnations.workers:
+        incarnations.keep_down(worker)
+        incarnations.leave(worker)
+
+    def have_ended() -> bool:
+        return not any(incarnations.process(worker).running for worker in incarnations.workers)
+
+    until("the workers to end", have_ended, deadline_s=_DEADLINE_S, abort=context.check_aborted)
+
+
+def _resume_clients(context: FaultContext, fault: PlannedFault[ColdRetentionSpec]) -> None:
+    incarnations = context.workers.incarnations
+    for worker in incarnations.workers:
+        incarnations.release(worker)
+    context.workers.processes.resume_load(fault.id)
 
 
 FAULT = ColdRetention()
