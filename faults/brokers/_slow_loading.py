@@ -24,12 +24,12 @@ LOAD_IN_PROGRESS, _NO_COORDINATOR = 14, (15, 16)
 _NEW_GROUP_COORDINATOR = (4, 0, 0)  # it fails once another writer has appended to its log
 
 
-def fill(context: FaultContext, log: Partition, leader: int) -> None:
-    """Fill a partition of `__transaction_state` or `__consumer_offsets`, unless it is full. Raises HarnessError."""
+def fill(context: FaultContext, log: Partition, leader: int, records: int | None) -> None:
+    """Fill a partition of `__transaction_state` or `__consumer_offsets` up to so many records. Raises HarnessError."""
     is_of_groups = log[0] == OFFSETS
     by_commits = is_of_groups and versions.numbers(context.cluster.version) >= _NEW_GROUP_COORDINATOR
     length = context.cluster.patient_admin.offsets([log], "latest", "read_uncommitted")[log]
-    missing = (_COMMITS if by_commits else _TOMBSTONES) - length
+    missing = (records or (_COMMITS if by_commits else _TOMBSTONES)) - length
     if missing <= 0:
         return
     context.cluster.used_up = True  # each later run would have to read them

@@ -40,12 +40,19 @@ class Course:
     """
 
     def __init__(
-        self, context: FaultContext, fault: PlannedFault[FaultSpec], trial: BrokerTrial, undo: ExitStack
+        self,
+        context: FaultContext,
+        fault: PlannedFault[FaultSpec],
+        trial: BrokerTrial,
+        undo: ExitStack,
+        *,
+        log_records: int | None = None,
     ) -> None:
         self._context = context
         self._fault = fault
         self._trial = trial
         self._undo = undo
+        self._log_records = log_records
         self._roles = Roles(context)
         self._new_topic: _rare_states.NewTopic | None = None
         self._since = len(context.history)
@@ -99,7 +106,8 @@ class Course:
         self._roles.spread()
         if trial.strike and trial.state == "with a loading coordinator":
             coordinator = trial.strike.request.receiver
-            _slow_loading.fill(self._context, self._roles.partition(coordinator), self._roles.brokers[coordinator])
+            log = self._roles.partition(coordinator)
+            _slow_loading.fill(self._context, log, self._roles.brokers[coordinator], self._log_records)
         self._context.aborted.wait(_BACKLOG_S)
         begin = self._add_stop("/begin", "polled", count=1 if is_first else 2)
         self._go(first, abort=is_first)

@@ -42,12 +42,15 @@ _COMMIT_DEADLINE_S = 20.0
 
 
 class BrokerTrialSpec(FaultSpec):
-    """The key of `broker-trial`.
+    """The keys of `broker-trial`.
 
     - `trial`: the name of the trial, as the write-up of a hunt lists it.
+    - `log_records`: how many records a loading coordinator has to load. By default, they are enough for one request to
+      meet the loading.
     """
 
     trial: Annotated[str, Key(max_length=300)]
+    log_records: Annotated[int, Key(ge=1, le=10_000_000)] | None = None
 
     @field_validator("trial")
     @classmethod
@@ -60,6 +63,8 @@ class BrokerTrialSpec(FaultSpec):
             raise ValueError("when, from_start: the trial stops the worker itself; allowed: at_s, after")
         if self.parsed.state == "in a new topic" and (self.at_s != 0 or self.after is not None):
             raise ValueError("at_s: a topic is new only before the first write; allowed: at_s = 0, without `after`")
+        if self.log_records and self.parsed.state != "with a loading coordinator":
+            raise ValueError("log_records: no coordinator loads in this trial; allowed: with a loading coordinator")
         return self
 
     @property
@@ -121,7 +126,7 @@ class BrokerFails:
         began = time.monotonic()
         stuck = ""
         with ExitStack() as undo:
-            course = Course(context, fault, fault.spec.parsed, undo)
+            course = Course(context, fault, fault.spec.parsed, undo, log_records=fault.spec.log_records)
             try:
                 course.run()
             except DeadlineError as error:

@@ -93,6 +93,17 @@ class NodeError:
         return f"{self.node}: {message}: {self.exception}: {self.text[:_TEXT_MAX]}{where}"
 
 
+def times_of(folder: Path, words: str, began: float) -> list[float]:
+    """Return when a broker has logged a line that matches a pattern, at any level. The times are as for `read`."""
+    line = re.compile(rf"^\[(\d{{4}}-[\d :,-]+)\] .*{words}", re.MULTILINE)
+    logs = (log.read_text(errors="replace") for log in folder.glob("cluster/broker*.log"))
+    return sorted(_seconds(found[1], began) for text in logs for found in line.finditer(text))
+
+
+def _seconds(time: str, began: float) -> float:
+    return datetime.fromisoformat(f"{time}Z").timestamp() - began
+
+
 def read(folder: Path, began: float) -> Iterator[NodeError]:
     """Yield the errors in the logs of a run folder, node by node. Their times count from the Unix time `began`."""
     for log in sorted(each for node in ("broker", "controller") for each in folder.glob(f"cluster/{node}*.log")):
@@ -101,7 +112,7 @@ def read(folder: Path, began: float) -> Iterator[NodeError]:
                 words = f"{message} {text}"
                 api, client = next(iter(_REQUEST.findall(message)), ("", ""))
                 yield NodeError(
-                    at=datetime.fromisoformat(f"{time}Z").timestamp() - began,
+                    at=_seconds(time, began),
                     node=log.stem,
                     message=message,
                     package=package,

@@ -20,7 +20,8 @@ def swept(folder, kafka, pipeline, *names):
     planned, _ = broker_sweep.scenario_of(Hunt(kafka=kafka, previous="4.1.0", seed=1), trials)
     with Runner(folder=folder) as runner:
         runner.samples_max = EXAMINED_MAX
-        run = StoredRun(runner.run(planned, 1).run.folder)
+        finished = runner.run(planned, 1)
+    run = StoredRun.of(finished.run.folder, finished.results)
     assert [(ended.trial, ended.missed) for ended in run.events.of(BrokerTrialEnded)] == [(name, "") for name in names]
     return run
 
@@ -35,7 +36,7 @@ def test_each_kind_of_trial_strikes_and_a_correct_release_holds(tmp_path):
         ROLLOVER,
         "commit with a loading coordinator: delay EndTxn",
         f"abort with a loading coordinator: delay {MARKER.replace('output leader', 'group coordinator')}",
-        "commit with a loading coordinator: move the group coordinator after TxnOffsetCommit",
+        "commit with a loading coordinator: move the transaction coordinator after EndTxn",
         f"abort: kill the output leader after {MARKER}",
     )
     assert (run.results.headline, known.sightings(run)) == ("valid", {})

@@ -22,7 +22,7 @@ BATCH += ["transactional", "control", "marker", "fate"]
 OF_ONE_REPLICA = [("broker", "=", "broker1")]
 ERROR = re.compile(r"^\[\S+ \S+\] (?:WARN|ERROR|FATAL) .*\n(?:[^\[].*\n)+", re.MULTILINE)
 LATER_FRAMES = re.compile(r"(\tat (?:org\.apache\.)?kafka\..*\n)(?:\t.*\n)+")
-COORDINATED = re.compile(r"^.* Initialized transactionalId .*\n", re.MULTILINE)
+COORDINATED = re.compile(r"^.* (?:Initialized transactionalId|Ignored load completion) .*\n", re.MULTILINE)
 
 
 def unpacked(folder):

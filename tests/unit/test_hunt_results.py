@@ -68,6 +68,7 @@ SHOWN = {
     "overflow-cut-off": {"KAFKA-19367": "known bug", "the stale sequence": "known bug"},
     "forgotten-id": {"KAFKA-20310": "known bug"},
     "forgotten-old-id": {"KAFKA-20310": "known bug"},
+    "half-loaded": {"the half-loaded group": "known bug"},
     "pre-vote": {},
     "last-replica": {"the last replica standing": "known bug"},
     "older-epoch": {"KAFKA-19446": "known bug", "the sequence of an older epoch": "known bug"},
@@ -484,6 +485,13 @@ def test_a_refused_abort_is_new_unless_it_has_changed_the_producer_id(runs):
     run = StoredRun(runs / "forgotten-old-id")
     run.states = [replace(state, epoch=min(state.epoch, 7)) for state in run.states]
     assert kinds(run) == {"client-error: abort INVALID_PRODUCER_ID_MAPPING": "new"}
+
+
+@pytest.mark.parametrize(("logged", "changed"), [("in ACTIVE state", "in CLOSED state"), ("[2027-", "[2026-")])
+def test_a_duplicate_is_new_unless_a_coordinator_was_active_too_early_at_its_time(runs, logged, changed):
+    for log in runs.glob("half-loaded/cluster/broker*.log"):
+        log.write_text(log.read_text().replace(logged, changed))
+    assert kinds(StoredRun(runs / "half-loaded")) == {"duplicate": "new"}
 
 
 def test_a_gap_in_the_sequence_explains_no_duplicate_without_a_repeated_batch(runs):

@@ -1,6 +1,9 @@
 """Coordinators that fail a request, or cannot do their work."""
 
-from onceproof.suite.hunt.recogniser import Diagnosis, FixedSpec, Known, Shown, StoredRun, Symptom
+from onceproof.report import node_errors
+from onceproof.suite.hunt.recogniser import NEAR_S, Diagnosis, FixedSpec, Known, Shown, StoredRun, Symptom
+
+_ACTIVE_BEFORE_LOADED = r"Ignored load completion from __consumer_offsets-\d+ because context is in ACTIVE state"
 
 
 def _commit_after_timeout(run: StoredRun, symptom: Symptom) -> Shown:
@@ -38,6 +41,14 @@ def _unreadable_markers(run: StoredRun, symptom: Symptom) -> Shown:
 
 def _group_log_unloadable(_: StoredRun, symptom: Symptom) -> Shown:
     return symptom.threw("IllegalStateException", "Cannot (set|remove) the epoch")
+
+
+def _active_before_loaded(run: StoredRun, symptom: Symptom) -> Shown:
+    """Return whether a group coordinator was active before its load had ended, between an output and its duplicate."""
+    if symptom.cls != "duplicate" or not symptom.transactions:
+        return False
+    times = node_errors.times_of(run.path, _ACTIVE_BEFORE_LOADED, run.logs.began)
+    return any(symptom.first_at < at < symptom.last_at + NEAR_S for at in times)
 
 
 def _high_watermark_of_follower(_: StoredRun, symptom: Symptom) -> Shown:
@@ -90,6 +101,18 @@ KNOWN = (
         about="A group coordinator that has become a follower wrongly applies its successor's high watermark.",
         fixed=(FixedSpec(kafka=">=4.3.1"),),
         shown=_high_watermark_of_follower,
+    ),
+    Known(
+        name="the half-loaded group",
+        about="A broker that becomes the group coordinator again while it still loads answers with old offsets.",
+        scenario="half-loaded-group",
+        shown=_active_before_loaded,
+        diagnosis=Diagnosis(
+            expected="A group coordinator answers with COORDINATOR_LOAD_IN_PROGRESS until it has read all of its log.",
+            source="In 4.4.0, CoordinatorRuntime.CoordinatorContext.load (lines 583 to 594) activates whichever "
+            "context the partition has when a load ends. After an unload, that is a new one, whose own load has "
+            "only begun.",
+        ),
     ),
     Known(
         name="KAFKA-19862",
