@@ -29,7 +29,8 @@ def fill(context: FaultContext, log: Partition, leader: int, records: int | None
     is_of_groups = log[0] == OFFSETS
     by_commits = is_of_groups and versions.numbers(context.cluster.version) >= _NEW_GROUP_COORDINATOR
     length = context.cluster.patient_admin.offsets([log], "latest", "read_uncommitted")[log]
-    missing = (records or (_COMMITS if by_commits else _TOMBSTONES)) - length
+    default_records = _COMMITS if by_commits else _TOMBSTONES
+    missing = (records or default_records) - length
     if missing <= 0:
         return
     context.cluster.used_up = True  # each later run would have to read them

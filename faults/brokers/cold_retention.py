@@ -108,7 +108,7 @@ class ColdRetention:
         _resume_clients(context, fault)
         until(
             f"retention to delete a remote segment of {name}",
-            lambda: not all(each.exists() for each in uploaded),
+            lambda: not all(segment.exists() for segment in uploaded),
             deadline_s=_DEADLINE_S,
             abort=context.check_aborted,
         )

@@ -40,13 +40,12 @@ class Tiers:
         """Return the size of the uploaded records that every broker still has on its disk. Raises OSError."""
         starts = (min((int(each.stem) for each in replica.glob("*.log")), default=inf) for replica in self._replicas())
         everywhere_from = max(starts)
-        batches = (batch for segment in self.uploaded(".log") for batch in segment_file.batches(segment))
-        return sum(batch.size for batch in batches if batch.first >= everywhere_from)
+        return sum(batch.size for batch in self._uploaded_batches() if batch.first >= everywhere_from)
 
     def only_local(self) -> int:
         """Return the size of the records behind the last uploaded one, on the broker with most. Raises OSError."""
-        uploads = (batch for segment in self.uploaded(".log") for batch in segment_file.batches(segment))
-        return self._local_size(max((batch.last + 1 for batch in uploads), default=0))
+        local_from = max((batch.last + 1 for batch in self._uploaded_batches()), default=0)
+        return self._local_size(local_from)
 
     def shadowed(self) -> list[transaction_index.Shadowed]:
         """Return the aborted transactions that any index, uploaded or of a broker, may have hidden. Raises OSError."""
@@ -63,7 +62,8 @@ class Tiers:
         uploads = (list(segment_file.batches(each)) for each in self.uploaded(".log"))
         retained = [each for each in uploads if each and each[-1].last >= start]
         local_from = max((each[-1].last + 1 for each in retained), default=start)
-        stored = sum(it.size for each in retained for it in each) + self._local_size(local_from)
+        remote_size = sum(batch.size for segment in retained for batch in segment)
+        stored = remote_size + self._local_size(local_from)
         if self.local_start() > local_from:  # a segment has changed tiers meanwhile, and was counted in neither
             return None
         largest = max((each.stat().st_size for folder in self._kept() for each in folder.glob("*.log")), default=0)
@@ -76,6 +76,10 @@ class Tiers:
                 break
             first = base
         return Shortfall(first=first, stored_bytes=stored) if first < start else None
+
+    def _uploaded_batches(self) -> Iterator[StoredBatch]:
+        for segment in self.uploaded(".log"):
+            yield from segment_file.batches(segment)
 
     def _local_size(self, first: int) -> int:
         return max(
