@@ -14,7 +14,7 @@ Each run has its own topics, groups and transactional ids, unless its applicatio
 import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -114,6 +114,7 @@ class Clusters:
         self._held: dict[str, tuple[Cluster, ExitStack]] = {}
         self._pinned: set[str] = set()
         self._borrowed: list[str] = []
+        self._idle: set[str] = set()
 
     def get(self, spec: ClusterSpec) -> Cluster:
         """Return the session's cluster for a spec; an unhealthy cluster is replaced."""
@@ -128,14 +129,21 @@ class Clusters:
     def release_idle(self) -> None:
         """End the leases of clusters that were only borrowed, but for the last one and the one borrowed most often.
 
-        The six nodes of an idle cluster take a good part of a core from the one that is being tested.
+        The six nodes of an idle cluster take a third of a core from the one that is being tested. So these two are
+        paused as soon as another cluster is asked for, until their own turn.
         """
         kept = {*self._pinned, *self._borrowed[-1:], *(key for key, _ in Counter(self._borrowed).most_common(1))}
         for key in set(self._held) - kept:
             self._end_lease(key)
+        self._idle = set(self._held) - self._pinned
 
     def _get(self, spec: ClusterSpec) -> Cluster:
         key = spec.key
+        self._idle.discard(key)
+        while self._idle:
+            _suspend(self._held[self._idle.pop()][0])
+        if key in self._held:
+            _wake(self._held[key][0])
         if key in self._held and not self._held[key][0].healthy():
             self._held[key][0].down()
             self._end_lease(key)
@@ -149,6 +157,7 @@ class Clusters:
         """End the leases of all clusters but those for these specs."""
         with ExitStack() as leases:  # ends the other leases even if one of them raises
             for key in set(self._held) - {spec.key for spec in specs}:
+                self._pinned.discard(key)
                 leases.callback(self._end_lease, key)
 
     def close(self) -> None:
@@ -156,8 +165,22 @@ class Clusters:
         self.keep_only(())
 
     def _end_lease(self, key: str) -> None:
-        _, lease_stack = self._held.pop(key)
+        self._idle.discard(key)
+        cluster, lease_stack = self._held.pop(key)
+        if self._keep and not self._suspend:
+            lease_stack.callback(_wake, cluster)
         lease_stack.close()
+
+
+def _suspend(cluster: Cluster) -> None:
+    if isinstance(cluster, StartedCluster):
+        with suppress(Exception):  # it is replaced at its turn if it is not healthy
+            cluster.suspend()
+
+
+def _wake(cluster: Cluster) -> None:
+    if isinstance(cluster, StartedCluster):
+        cluster.wake()
 
 
 def next_run_number(cluster: Cluster) -> int:

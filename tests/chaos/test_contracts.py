@@ -14,21 +14,23 @@ from tests.chaos.contracts import BROKERS, CLIENTS, CONTRACTS, SETTINGS, party
 pytestmark = pytest.mark.long
 
 
+def cluster_of(clusters, version):
+    clusters.release_idle()
+    return clusters.borrow(ClusterSpec(version=version, settings=SETTINGS))
+
+
 @pytest.mark.chaos
-@pytest.mark.parametrize(
-    "version",
-    BROKERS,
-)
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("name", CONTRACTS)
+@pytest.mark.parametrize("version", BROKERS)
 def test_contract(chaos_clusters: Any, name: str, client: str, version: str) -> None:
-    with party(chaos_clusters.get(ClusterSpec(version=version, settings=SETTINGS)), client) as one:
+    with party(cluster_of(chaos_clusters, version), client) as one:
         assert CONTRACTS[name](one)
 
 
 @pytest.mark.chaos
 def test_flush_reports_a_fatal_error_that_the_binding_has_lost(chaos_clusters):
-    with party(chaos_clusters.get(ClusterSpec(version=BROKERS[0], settings=SETTINGS)), "librdkafka") as one:
+    with party(cluster_of(chaos_clusters, BROKERS[0]), "librdkafka") as one:
         fenced = one.writer()
         one.writer()
         fenced.begin()
