@@ -128,6 +128,7 @@ class Past:
             self.create(topic)
         if producer is None:
             producer = Producer({**self.settings, "enable.idempotence": True, "batch.num.messages": 50})
+            producer.list_topics(topic, timeout=30)  # otherwise, librdkafka looks for the leaders only after a second
         for each in records:
             value = json.dumps(each.value) if isinstance(each.value, dict) else each.value
 
