@@ -15,6 +15,7 @@ from pathlib import Path
 DOCS = Path(__file__).parents[1] / "docs"
 _DEADLINE_S = 600
 _ENDS_S = 60
+_MAY_KEEP = re.compile(r"^onceproof (run|init|battery|explore)\b")
 _INPUT = re.compile(r"input number (\d+)")
 
 
@@ -69,10 +70,14 @@ def missing(shown, printed):
 
 
 class Reader:
-    """Types commands in a folder. Where the page follows the input of its finding, this follows that of its own."""
+    """Types commands in a folder. Where the page follows the input of its finding, this follows that of its own.
 
-    def __init__(self, folder, programs=Path(sys.executable).parent):
+    One that `keeps` adds `--keep` where the page does not, so that all commands share one cluster and one Spark.
+    """
+
+    def __init__(self, folder, programs=Path(sys.executable).parent, *, keeps=False):
         self.folder = folder
+        self._keeps = keeps
         self._inputs = {}
         self._environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
 
@@ -84,13 +89,20 @@ class Reader:
                 self.folder /= step.command.removeprefix("cd ")
                 continue
             command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs.get(number[0], number[0]), step.command)
-            status, printed = self._run(command)
+            status, printed = self._run_kept(command) if self._keeps else self._run(command)
             if (line := missing(step.shown, printed)) or status != step.status:
                 wrong.append(f"$ {command}\n{printed}status: {status}; not printed: {line}")
             if status != step.status:
                 break
             self._inputs |= dict(zip(_INPUT.findall("\n".join(step.shown)), _INPUT.findall(printed), strict=False))
         assert not wrong, "\n".join(wrong)
+
+    def _run_kept(self, command):
+        """A command repeats `--keep` in the commands that it suggests, which the page shows without it."""
+        if "--keep" in command:
+            return self._run(command)
+        status, printed = self._run(_MAY_KEEP.sub(r"\g<0> --keep", command, count=1))
+        return status, printed.replace(" --keep", "")
 
     def _run(self, command):
         with subprocess.Popen(

@@ -6,6 +6,7 @@ from collections import defaultdict
 import pytest
 
 from onceproof import Unavailable
+from onceproof.harness.base import kept, paths
 
 _RENEWED = defaultdict(dict)  # by archive and name
 
@@ -33,6 +34,32 @@ def recording(request, tmp_path):
     yield made
     if made.is_live and made.files:
         _RENEWED[made.archive][made.name] = made.files
+
+
+@pytest.fixture(name="short_waits")
+def with_short_waits(monkeypatch):
+    from tests.chaos import short_waits
+
+    short_waits.shorten(monkeypatch.setattr)
+
+
+@pytest.fixture(scope="module")
+def chaos_cluster(chaos_cluster, chaos_clusters):
+    """The session's cluster, or its successor if an earlier file has closed the pool."""
+    return chaos_clusters.get(chaos_cluster.spec)
+
+
+@pytest.fixture(scope="module")
+def kept_cluster(chaos_clusters):
+    """For tests whose commands pass a cluster of their own on with `--keep`. It is removed after the last of them."""
+    from onceproof.harness.cluster import cleanup, pool
+    from onceproof.harness.model.spec import ClusterSpec
+
+    chaos_clusters.close()
+    yield
+    if any(kept.is_idle(paths.clusters_dir() / name) for name in cleanup.known()):
+        with pool.lease(ClusterSpec(), keep=False):
+            pass
 
 
 def pytest_sessionfinish():

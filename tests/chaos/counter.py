@@ -57,6 +57,7 @@ def main():
     producer.init_transactions()
     counts, times, still_open = restored(), Counter(), {}
     own = {"group.id": os.environ["GROUP"], "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    own |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
     consumer = Consumer({**SERVERS, **own, "fetch.wait.max.ms": 50})
     consumer.subscribe([os.environ["SOURCE"]])
     while not stopping:

@@ -41,6 +41,7 @@ def main():
     producer = Producer({**common, "transactional.id": os.environ["TRANSACTIONAL_ID"]})
     producer.init_transactions(30)
     reads = {"group.id": os.environ["GROUP"], "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    reads |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
     consumer, stopping = Consumer(common | reads), threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     consumer.subscribe([source])

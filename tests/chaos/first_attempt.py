@@ -54,6 +54,8 @@ def main():
             "group.id": "archiver",
             "enable.auto.commit": False,
             "auto.offset.reset": "earliest",
+            "session.timeout.ms": 6_000,
+            "heartbeat.interval.ms": 500,
         }
     )
     database = connect()

@@ -7,6 +7,7 @@ from confluent_kafka import Consumer, Producer
 
 def forward(bootstrap, name):
     settings = {"group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
     consumer = Consumer({"bootstrap.servers": bootstrap, **settings})
     producer = Producer({"bootstrap.servers": bootstrap})
     consumer.subscribe(["placed"])

@@ -16,7 +16,9 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer
 
 IS_BROKEN = os.environ.get("BROKEN") == "yes"
 BROKERS = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
-consumer = Consumer({**BROKERS, "group.id": sys.argv[1], "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+settings = {"group.id": sys.argv[1], "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
+consumer = Consumer(BROKERS | settings)
 
 
 def records():

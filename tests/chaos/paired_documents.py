@@ -66,6 +66,7 @@ with psycopg.connect(os.environ["DATABASE_URL"]) as setup:
     setup.execute("CREATE TABLE IF NOT EXISTS documents (id text PRIMARY KEY, fields jsonb, version int)")
 threading.Thread(target=ThreadingHTTPServer(("127.0.0.1", 8080), Handler).serve_forever, daemon=True).start()
 settings = {"group.id": "profiles", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
 consumer = Consumer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings})
 consumer.subscribe(["events"])
 while True:

@@ -75,6 +75,7 @@ with psycopg.connect(os.environ["DATABASE_URL"]) as setup:
     setup.execute("SELECT pg_advisory_xact_lock(1)")
     setup.execute(TABLE)
 settings = {"group.id": "profiles", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
 consumer = Consumer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings})
 consumer.subscribe(["events"])
 while True:

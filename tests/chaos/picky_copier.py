@@ -64,6 +64,8 @@ def main():
             "group.id": ENV["GROUP"],
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
+            "session.timeout.ms": 6_000,
+            "heartbeat.interval.ms": 500,
             "enable.partition.eof": True,  # the position then moves over markers
             "isolation.level": ENV.get("ISOLATION", "read_committed"),
         }

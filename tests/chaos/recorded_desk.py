@@ -52,6 +52,7 @@ def serve():
     execute(SCHEMA)
     threading.Thread(target=ThreadingHTTPServer(("127.0.0.1", PORT), Desk).serve_forever, daemon=True).start()
     settings = {"group.id": "desk", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+    settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
     consumer = Consumer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings})
     consumer.subscribe(["replies"])
     while True:

@@ -51,6 +51,7 @@ with psycopg.connect(os.environ["DATABASE_URL"]) as setup:
     if setup.execute("SELECT to_regclass('stock')").fetchone() == (None,):
         setup.execute(TABLES)
 settings = {"group.id": "stock", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
+settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
 consumer = Consumer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], **settings})
 consumer.subscribe(["orders"])
 while True:

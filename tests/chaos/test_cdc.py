@@ -9,7 +9,7 @@ import pytest
 from onceproof.harness.base import paths
 from onceproof.harness.model.scenarios import scenario
 from onceproof.suite.campaigns.battery import plans as battery
-from tests.chaos.test_init import onceproof
+from tests.chaos.commands import onceproof
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -24,6 +24,7 @@ def lost_rows(results):
     return sum(finding.count for finding in check.findings if finding.cls == "lost")
 
 
+@pytest.mark.usefixtures("kept_cluster", "short_waits")
 def test_a_hasty_relay_loses_rows_and_its_fix_passes(chaos, monkeypatch, tmp_path):
     folder = shutil.copytree(Path(__file__).with_name("captured"), tmp_path / "shop")
     options = ("--sample=changes.sql", "--before-start=schema.sql", "--guarantee=shop.customers=at-least-once")

@@ -11,9 +11,9 @@ import pytest
 
 from onceproof.harness.base import listening
 from tests import servers
-from tests.chaos.test_init import onceproof
+from tests.chaos.commands import onceproof
 
-pytestmark = [pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 
 
 class Project:
@@ -65,6 +65,7 @@ def project(tmp_path, monkeypatch):
         assert listening.refusal(f"localhost:{port}")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_built_in_database_with_deduplication_by_offset(project):
     draft = project.init("ledger.py", "--idempotent", "--after-start=fees.sql", "--waive=postgres.booked")
     assert 'address = "postgresql://clerk@localhost:5432/books"' in draft
@@ -76,6 +77,7 @@ def test_a_built_in_database_with_deduplication_by_offset(project):
     assert project.passes("resend-events", "rewind-group", *of_server)
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_payment_without_an_idempotency_key(project):
     options = ("--env=BANK_URL=https://bank.invalid/v1", "--responses=bank-api=bank.json")
     assert 'BANK_URL = "{service:bank-api}/v1"' in project.init("charger.py", *options, "--no=bank-api.repeats")
@@ -87,6 +89,7 @@ def test_a_payment_without_an_idempotency_key(project):
     assert project.passes("kill-worker", "answer-lost", "outage@shutdown")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_counter_that_is_retried_after_a_lost_response(project):
     project.init("counter.py", *project.server("mariadb"), project.url("mysql"), "--before-start=counter.sql")
     assert project.findings("dependency-answer-lost") == {"wrong-aggregate": "retry-after-lost-answer"}
@@ -95,6 +98,7 @@ def test_a_counter_that_is_retried_after_a_lost_response(project):
 
 
 @pytest.mark.parametrize("kept", ["all", "reads", "none"])
+@pytest.mark.usefixtures("short_waits")
 def test_the_response_to_a_commit_is_lost_on_any_connection(project, kept):
     options = (project.url("mysql"), "--before-start=counter.sql")
     project.init(f"checking_counter.py {kept}", *project.server("mariadb"), *options)
@@ -102,6 +106,7 @@ def test_the_response_to_a_commit_is_lost_on_any_connection(project, kept):
     assert project.findings("dependency-answer-lost") == {"wrong-aggregate": "retry-after-lost-answer"}
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_relay_from_mysql_that_starts_slowly(project):
     options = (project.url("mysql"), "--before-start=outbox.sql", "--guarantee=orders=at-least-once")
     project.init("mysql_relay.py {bootstrap} {state}", *project.server("mariadb"), *options, samples="orders.sql")
@@ -110,6 +115,7 @@ def test_a_relay_from_mysql_that_starts_slowly(project):
     assert project.passes("kill-before-write", "late-commits")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_ordered_inserts_that_stop_at_a_duplicate(project):
     project.init("archive.py", *project.server("mongodb"), project.url("mongodb"))
     assert set(project.findings("dependency-answer-lost")) == {"lost"}
@@ -117,6 +123,7 @@ def test_ordered_inserts_that_stop_at_a_duplicate(project):
     assert project.passes("dependency-answer-lost", "dependency-paused")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_mark_before_its_effect(project):
     options = (project.url("redis"), "--env=DB_FILE={database_file}", "--yes=db.seen.disposable")
     project.init("notifier.py", *project.server("redis"), *options)
@@ -133,6 +140,7 @@ def test_a_lease_that_ends_before_the_session_is_no_loss(project):
     assert project.passes("kill-worker@any-time")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_a_sink_that_skips_a_failed_write(project):
     project.init("hash_sink.py", *project.server("valkey"), project.url("redis"), "--no=db.paid.disposable")
     assert project.findings("dependency-outage") == {"lost": "commit-after-failed-write"}
@@ -140,6 +148,7 @@ def test_a_sink_that_skips_a_failed_write(project):
     assert project.passes("dependency-outage", "commit-at-shutdown")
 
 
+@pytest.mark.usefixtures("short_waits")
 def test_the_offsets_of_a_rewind_are_not_taken_for_those_of_the_program(project):
     project.init("receipts.py", "--idempotent")
     assert project.passes("rewind-group")

@@ -9,9 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.chaos.test_init import kept_cluster, last_line, onceproof  # noqa: F401  # the first is a fixture
+from tests.chaos.commands import last_line, onceproof
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [
+    pytest.mark.chaos,
+    pytest.mark.long,
+    pytest.mark.fixed_ports,
+    pytest.mark.usefixtures("kept_cluster", "short_waits"),
+]
 NOTICES = '{"id": "N-1001", "text": "road closed"}\n{"id": "N-1002", "text": "ice"}\n'
 
 

@@ -15,10 +15,10 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import cleanup
 from onceproof.harness.record import campaign
-from tests.chaos.test_init import kept_cluster, onceproof  # noqa: F401
+from tests.chaos.commands import onceproof
 from tests.chaos.test_requests import SHOP
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 
 
 def at_a_terminal(folder, *arguments, **variables):

@@ -30,13 +30,11 @@ def package(jar, main, sources, bundled, provided=()):
 
 
 @pytest.fixture
-def follow(tmp_path, chaos_clusters):
-    chaos_clusters.close()  # the commands start a cluster of their own
-
+def follow(tmp_path, kept_cluster):
     def follow_page(name):
         page = tutorial.DOCS / "how-to" / f"{name}.md"
         tutorial.write_files(page, tmp_path)
-        reader, steps = tutorial.Reader(tmp_path), tutorial.steps_of(page)
+        reader, steps = tutorial.Reader(tmp_path, keeps=True), tutorial.steps_of(page)
         assert steps
         reader.follow(*steps)
 

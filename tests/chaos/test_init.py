@@ -1,12 +1,9 @@
 """From a program's command to a verdict: `onceproof init`, and then a quick battery on the draft as it is."""
 
 import json
-import os
 import re
 import shutil
 import socket
-import subprocess
-import sys
 import tomllib
 from pathlib import Path
 
@@ -20,35 +17,16 @@ from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.model.spec import ClusterSpec
 from tests import deployed
 from tests.chaos import wallets
+from tests.chaos.commands import last_line, onceproof
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "how-to" / "your-service.md").read_text()
 ANSWERS = ["--yes=*.latest", "--no=*.repeats", "--no=position"]
 
 
-@pytest.fixture(scope="module", autouse=True)
-def kept_cluster(chaos_clusters):
-    chaos_clusters.close()  # the commands start a cluster of their own
-    yield
-    with pool.lease(ClusterSpec(), keep=False):  # removes it
-        pass
-
-
-def onceproof(folder, *arguments):
-    line = [Path(sys.executable).with_name("onceproof"), arguments[0], "--keep", *map(str, arguments[1:])]
-    path = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    return subprocess.run(
-        line, cwd=folder, env=os.environ | path, capture_output=True, text=True, timeout=1_500, check=False
-    )
-
-
 def block(language):
     return re.search(rf"```{language}\b[^\n]*\n(.*?)```", PAGE, re.DOTALL)[1]
-
-
-def last_line(folder, plans="--quick"):
-    return onceproof(folder, "battery", "app.toml", plans, "--quiet").stdout.splitlines()[-1]
 
 
 @pytest.fixture

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.chaos.test_init import onceproof
+from tests.chaos.commands import onceproof
 from tests.unit.test_connection_guard import port_of, received
 
-pytestmark = [pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 # Each tries the port in OF_FILE, that in OF_SHELL and PORT, and then writes the file `tried`.
 PYTHON = """import os, socket
 for port in (os.environ['OF_FILE'], os.environ['OF_SHELL'], PORT):

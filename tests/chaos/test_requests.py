@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from onceproof.harness.model.scenarios import scenario
-from tests.chaos.test_init import onceproof
+from tests.chaos.commands import onceproof
 
-pytestmark = [pytest.mark.chaos, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.chaos, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 
 SHOP = Path(__file__).parents[2] / "applications" / "shop"
 _SAGA = [
@@ -135,6 +135,7 @@ def test_a_topic_that_two_programs_read_is_complete(chaos):
 @pytest.mark.long
 @pytest.mark.timeout(1_800)
 @pytest.mark.parametrize(("arguments", "plan", "finding", "fix"), MISTAKES.values(), ids=MISTAKES)
+@pytest.mark.usefixtures("short_waits")
 def test_a_mistake_is_found_and_its_fix_passes(tmp_path, arguments, plan, finding, fix):
     shop = shutil.copytree(SHOP, tmp_path / "shop")
     draft = shop / "chaos"

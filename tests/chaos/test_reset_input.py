@@ -10,7 +10,7 @@ from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.events import TopicRecreated
 from onceproof.report.stored_run import StoredRun
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.usefixtures("short_waits")]
 PROGRAM = str(Path(__file__).with_name("own_offsets.py"))
 
 

@@ -9,7 +9,7 @@ import pytest
 from onceproof.harness.record import long_history
 from onceproof.harness.record.events import SweepEnded, TrialEnded
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("short_waits")]
 
 INVOICES = [{"id": "R-101", "items": ["tea", "cups"]}, {"id": "R-102", "items": ["sugar"]}]
 DESCRIPTION = """

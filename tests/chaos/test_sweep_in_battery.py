@@ -11,10 +11,10 @@ import pytest
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import campaign, long_history
 from onceproof.harness.record.events import SweepEnded
-from tests.chaos.test_init import kept_cluster, onceproof  # noqa: F401
+from tests.chaos.commands import onceproof
 from tests.chaos.test_sweep import described
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.usefixtures("kept_cluster", "short_waits")]
 
 
 def test_after_a_fix_only_the_failed_trial_is_repeated(tmp_path):

@@ -13,7 +13,7 @@ from onceproof.harness.record.events import PairedEpisodeEnded, SweepEnded
 from onceproof.suite.campaigns.description import toml_value
 from tests import servers
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("short_waits")]
 
 DESCRIPTION = """
 name = "profiles"

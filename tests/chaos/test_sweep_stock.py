@@ -9,7 +9,7 @@ import pytest
 from onceproof.harness.record import long_history
 from onceproof.harness.record.events import TrialEnded
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.usefixtures("short_waits")]
 
 ORDERS = [{"id": "A-101", "item": "tea", "units": 3}, {"id": "A-102", "item": "tea", "units": 14}]
 OVERLAP = "2: overlap before UPDATE stock"

@@ -4,52 +4,40 @@ import shutil
 
 import pytest
 
-from onceproof.harness.cluster import pool
-from onceproof.harness.model.spec import ClusterSpec
 from tests import tutorial
 from tests.chaos import guided_tour
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 
 
-def follow_with_kept_cluster(reader, steps):
-    try:
-        reader.follow(*steps)
-    finally:
-        with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster
-            pass
+@pytest.fixture
+def reader(tmp_path):
+    return tutorial.Reader(tmp_path, keeps=True)
 
 
-def test_the_tutorial(tmp_path, chaos_clusters):
-    chaos_clusters.close()  # the commands start a cluster of their own
+def test_the_tutorial(tmp_path):
+    """Its commands are typed as they stand: the first starts a cluster, and the last removes it."""
     tutorial.write_files(tutorial.DOCS / "tutorials" / "application.md", tmp_path)
-    follow_with_kept_cluster(tutorial.Reader(tmp_path), tutorial.steps())
+    tutorial.Reader(tmp_path).follow(*tutorial.steps())
 
 
-def test_the_template_of_init_is_broken_and_mended(tmp_path, chaos_clusters):
-    chaos_clusters.close()
-    follow_with_kept_cluster(tutorial.Reader(tmp_path), guided_tour.WITH_THE_TEMPLATE)
+def test_the_template_of_init_is_broken_and_mended(reader):
+    reader.follow(*guided_tour.WITH_THE_TEMPLATE)
 
 
-def test_the_guide_to_state(tmp_path, chaos_clusters):
-    chaos_clusters.close()
-    reader = tutorial.Reader(tmp_path)
+def test_the_guide_to_state(reader):
     reader.follow(*tutorial.steps_of(tutorial.DOCS / "how-to" / "state.md"))
 
 
-def test_the_guide_to_an_outbox(tmp_path, chaos_clusters):
-    chaos_clusters.close()
-    reader = tutorial.Reader(tmp_path)
+def test_the_guide_to_an_outbox(reader):
     reader.follow(*tutorial.steps("outbox"))
 
 
-def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
-    chaos_clusters.close()
+def test_the_guide_to_reconcile(tmp_path, reader):
     shutil.copytree(tutorial.DOCS / "examples", tmp_path / "docs" / "examples")
-    follow_with_kept_cluster(tutorial.Reader(tmp_path), tutorial.steps_of(tutorial.DOCS / "how-to" / "reconcile.md"))
+    reader.follow(*tutorial.steps_of(tutorial.DOCS / "how-to" / "reconcile.md"))
 
 
-def test_the_guide_to_a_race(tmp_path, chaos_clusters):
-    chaos_clusters.close()
+def test_the_guide_to_a_race(tmp_path, reader):
     tutorial.write_files(tutorial.DOCS / "tutorials" / "race.md", tmp_path)
-    follow_with_kept_cluster(tutorial.Reader(tmp_path), tutorial.steps("race"))
+    reader.follow(*tutorial.steps("race"))

@@ -23,6 +23,7 @@ def main(bootstrap, group, topic, url, table):
         database.execute(f"PREPARE TRANSACTION '{name}'")
 
     settings = {"auto.offset.reset": "earliest", "enable.auto.commit": False}
+    settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, **settings})
     consumer.subscribe([topic])
     while True:

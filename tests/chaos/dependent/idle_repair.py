@@ -1,6 +1,6 @@
 """Store each payment, and then its receipt. The mistake: a receipt that could not be written is never added.
 
-The fix adds such receipts whenever no payment has come for eight seconds.
+The fix adds such receipts whenever no payment has come for 45 seconds.
 """
 
 import os
@@ -10,7 +10,7 @@ from contextlib import suppress
 import psycopg
 from consuming import IS_FIXED, batches
 
-IDLE_S = 8
+IDLE_S = 45
 ADD_MISSING = "INSERT INTO receipts SELECT id, cents FROM paid ORDER BY id ON CONFLICT DO NOTHING"
 
 database = psycopg.connect(os.environ["DATABASE_URL"], autocommit=True)

@@ -11,6 +11,7 @@ from confluent_kafka import Consumer
 stopping = []
 signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
 settings = {"bootstrap.servers": os.environ["BOOTSTRAP"], "group.id": os.environ["GROUP"]}
+settings |= {"session.timeout.ms": 6_000, "heartbeat.interval.ms": 500}
 consumer = Consumer({**settings, "enable.auto.commit": False, "auto.offset.reset": "earliest"})
 consumer.subscribe([os.environ["SOURCE"]])
 while not stopping:
