@@ -22,6 +22,7 @@ from pydantic import model_validator
 
 from onceproof.faults._cases import at, for_services, plan
 from onceproof.faults.requests._requests import IN_FLIGHT_S, RequestSpec, await_one, give_up_s, links, make_rule, wire
+from onceproof.harness.base.waits import awaiting
 from onceproof.harness.context.fault import (
     Case,
     Chance,
@@ -94,12 +95,14 @@ class DropResponse:
         if fault.spec.requests != 1:
             context.aborted.wait(fault.spec.lasts_s)
         if fault.spec.until_given_up:
-            with suppress(DeadlineError):  # it asks until it is answered
+            what = f"{fault.spec.target} to stop repeating the {fault.spec.api} that gets no response"
+            left_s = max(0.0, first + give_up_s(context) - time.monotonic())
+            with suppress(DeadlineError), awaiting(what, left_s, is_planned=True):  # it may ask until it is answered
                 context.wait(
-                    f"{fault.spec.target} to give up",
+                    what,
                     (Began, Exited),
                     lambda event: event.source == fault.spec.target and event.at > first + IN_FLIGHT_S,
-                    deadline_s=max(0.0, first + give_up_s(context) - time.monotonic()),
+                    deadline_s=left_s,
                 )
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:

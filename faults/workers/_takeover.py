@@ -27,7 +27,7 @@ def await_takeover(
     removed = skip_session and remove_members(context, [worker])
     if not (lost and others):
         session_s = (0 if removed else workers.session_timeout_s) + _MARGIN_S
-        with awaiting(f"the session of worker-{worker} to expire", session_s):
+        with awaiting(f"the session of worker-{worker} to expire", session_s, is_planned=True):
             context.aborted.wait(session_s)
         return ""
 

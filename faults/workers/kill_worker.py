@@ -66,6 +66,7 @@ _AGAIN_DEADLINE_S = 60.0
 _KILLS = 6
 _KILLS_S = 25.0
 _BETWEEN_KILLS_S = 0.5
+_NEEDS_ALL_RECORDS = "its retention would delete records that are needed to compare the episodes"
 _UNAIMED_S = 0.37  # out of step with the usual intervals of a flush
 _IDLE_S = 10.0
 
@@ -125,7 +126,7 @@ class KillWorker:
             is_long = observed.session_s > QUICK_WAIT_MAX_S
             yield from for_services(late, observed, lambda part: is_long and not part.claim.transactional)
         aged = {} if scenario.cluster.aged else {"cluster": {"aged": ["compaction", "retention"]}}
-        unfit = "episodes need all records of their topics" if observed.pipeline.expectation.episodes else ""
+        unfit = _NEEDS_ALL_RECORDS if observed.pipeline.expectation.episodes else ""
         does = "An instance was killed on a cluster whose logs were being compacted and deleted."
         yield plan("aged", 230, keys, tables=aged, alone=True, quick=None, skipped=unfit, does=does)
 

@@ -95,6 +95,7 @@ def until(
     with awaiting(what, deadline.expected_s) as wait:
         while True:
             seen: object
+            is_worth_telling = True
             abort()
             try:
                 result = check()
@@ -105,9 +106,10 @@ def until(
                 raise
             except Exception as error:  # quoted below if the deadline passes
                 seen = f"{type(error).__name__}: {error}"
+                is_worth_telling = wait.lasted_s > wait.left_s()  # at first, a server that starts refuses all calls
             if deadline.left_s() <= 0:
                 raise deadline.missed(what, f"; last seen: {str(seen)[:SEEN_MAX]}")
-            wait.seen = str(seen) if isinstance(seen, str) else ""
+            wait.seen = str(seen) if isinstance(seen, str) and is_worth_telling else ""
             time.sleep(every_s)
 
 

@@ -160,7 +160,7 @@ class Progress(AbstractContextManager["Progress"]):
                     self.break_silence(self._how_far or f"the phase {self._phase} has taken {lasted_s:.0f} s so far")
 
     def _line_about(self, wait: waits.Wait, /) -> str:
-        return self.about_wait(wait.line)
+        return wait.line if wait.is_planned else self.about_wait(wait.line)
 
 
 class NamedProgress(Progress):

@@ -10,16 +10,21 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 _LASTING_S = 5.0
+_TOLD_MAX_S = 300.0  # a later deadline is only a safeguard, and says nothing about how long the wait will take
 SEEN_MAX = 600  # room for a sentence and a line of a log
 
 
 @dataclass(kw_only=True, eq=False)
 class Wait:
-    """`left_s` returns how much longer it may last as things stand, and `seen` is what it saw last."""
+    """`left_s` returns how much longer it may last as things stand, and `seen` is what it saw last.
+
+    One that `is_planned` is a part of a fault, so it is no sign that the application is stuck.
+    """
 
     what: str
     left_s: Callable[[], float]
     seen: str = ""
+    is_planned: bool = False
     began: float = field(default_factory=time.monotonic)
 
     @property
@@ -32,20 +37,21 @@ class Wait:
         """The wait in words."""
         seen = f"; last seen: {self.seen[:SEEN_MAX]}" if self.seen else ""
         left_s = max(0.0, self.left_s())
-        return f"waiting for {self.what} ({self.lasted_s:.0f} s so far, at most {left_s:.0f} s more){seen}"
+        left = f", at most {left_s:.0f} s more" if left_s <= _TOLD_MAX_S else ""
+        return f"waiting for {self.what} ({self.lasted_s:.0f} s so far{left}){seen}"
 
 
 _under_way: list[Wait] = []
 
 
 @contextmanager
-def awaiting(what: str, left_s: Callable[[], float] | float) -> Iterator[Wait]:
+def awaiting(what: str, left_s: Callable[[], float] | float, *, is_planned: bool = False) -> Iterator[Wait]:
     """Let the block count as a wait. A number for `left_s` is the longest that it lasts."""
     if callable(left_s):
-        wait = Wait(what=what, left_s=left_s)
+        wait = Wait(what=what, left_s=left_s, is_planned=is_planned)
     else:
         ends_at = time.monotonic() + left_s
-        wait = Wait(what=what, left_s=lambda: ends_at - time.monotonic())
+        wait = Wait(what=what, left_s=lambda: ends_at - time.monotonic(), is_planned=is_planned)
     _under_way.append(wait)
     try:
         yield wait

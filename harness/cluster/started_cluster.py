@@ -127,7 +127,7 @@ class StartedCluster(Cluster, Nodes, Database):
         """Start all services. An error says which nodes do not run, with their last lines, and where the logs are."""
         try:
             self._services.start_all()
-            self.await_brokers("three registered brokers", abort=self._check_running)
+            self.await_brokers("the three brokers to start", abort=self._check_running)
         except HarnessError as error:
             raise type(error)(f"{error}{self._why_not_up()}") from None
         formatted.keep(self.spec, self.folder / "data", self.address.name)

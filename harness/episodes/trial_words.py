@@ -146,6 +146,7 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
         telling = [other for other in event.operations if other.at < at and other.server and not other.is_change]
     after = f" after `{target_of(telling[-1])}`" if telling else ""
     own = f"`{strike.target}`"
+    other = _named(event.other_sample) if event.other_sample else "another episode"
     return {
         "kill-before": f"killed{after}, before {own}" if after else f"killed before {own}",
         "kill-after": f"killed after {own}, before its response came",
@@ -155,8 +156,7 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
         "keep-refusing": f"{own} failed {_times_refused(event, strike)}{after}",
         "terminate": f"it got SIGTERM while {own} kept failing{after}",
         "take-over": f"a second instance took over{after}, while {own} waited",
-        "overlap": f"{_named(event.other_sample) if event.other_sample else 'another episode'} ran{after}, "
-        f"while {own} waited",
+        "overlap": f"overtaken by {other}{after}, while {own} waited",
         "delay": f"{own} was slow, and {_named(event.other_sample)} was in the same batch",
         "interrupt": f"it got SIGTERM while {own} was under way",
         "restart-without": f"it was restarted while {strike.target} could not be reached",

@@ -36,7 +36,7 @@ STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown
 NO_VERDICT = "there is no verdict"
 _TOLD_MAX = 2  # runs whose findings a headline describes
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
-_WORDS = {"not-reached": "not reached", "open": "left open"}
+_WORDS = {"not-reached": "not reached", "open": "not yet decided"}
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -85,6 +85,8 @@ def _extent(cls: str, findings: Sequence[Finding]) -> str:
 
 def _extent_in_episodes(cls: str, findings: Sequence[Finding], inputs: Count) -> str:
     episodes = _distinct_episodes(findings, inputs)
+    if cls == "wrong-aggregate":
+        return episodes.text("episode|episodes ends|end with a wrong value")
     if cls not in _OF_EPISODES:
         return f"{cls} in {episodes.text('episode')}{_from(inputs)}"
     if not inputs.is_exact:  # an episode whose steps are not known has at least one damaged input

@@ -19,7 +19,7 @@ from rich.markup import escape
 from onceproof.cli import terminal
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.base.text import shown
+from onceproof.harness.base.text import counted, shown
 from onceproof.harness.record.results import NOT_RECORDED, Results, place_of
 from onceproof.report.table import Table
 
@@ -115,7 +115,7 @@ def clean(options: argparse.Namespace) -> int:
     if not removed:
         say("there is nothing to remove" if options.dry_run else "there was nothing to remove")
     elif not options.dry_run:
-        say(f"{removed} files, folders, processes, containers and networks removed")
+        say(f"{counted(removed, 'leftover|leftovers was|were')} removed")
     return AS_EXPECTED
 
 

@@ -13,38 +13,16 @@ import time
 
 from onceproof.harness.base.errors import HarnessError, UndecodableRecord
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.admin_api.described import PartitionState
 from onceproof.harness.context import groups
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import committed, own_internal_topics
-from onceproof.harness.record.events import (
-    BrokerTrialEnded,
-    ClusterSample,
-    Died,
-    Event,
-    FaultHealed,
-    FaultMissed,
-    FaultNotDone,
-    FaultOutcome,
-    FaultTarget,
-    GroupAbandoned,
-    KillAimed,
-    LoadRested,
-    NodeExited,
-    PartitionsAdded,
-    PowerLost,
-    RecordsDeleted,
-    ReplicasChanged,
-    RetryAwaited,
-    Stalled,
-    TopicRecreated,
-)
+from onceproof.harness.record.events import ClusterSample, Event, ReplicasChanged
 from onceproof.run.description_watch import DescriptionWatch
+from onceproof.run.event_lines import line_of
 
 _EVERY_S = 1.0
-_SWEEP = "-sweep"  # ends the id of that fault
 
 
 class Monitor:
@@ -126,53 +104,5 @@ class Monitor:
                     self._context.history.append("monitor", told)
 
     def _show(self, event: Event) -> None:
-        text = self._text(event)
-        if text:
-            self._progress.say(text)
-
-    @staticmethod
-    def _text(event: Event) -> str:
-        """Return the line for an event on the progress display; empty for events that are not shown."""
-        match event:
-            case FaultOutcome() | FaultHealed() if event.fault.endswith(_SWEEP):  # it tells of its trials itself
-                return ""
-            case FaultTarget():
-                chosen = f", which is {event.node}" if event.node not in (None, event.role) else ""
-                return f"fault {event.fault}: aimed at {event.role}{chosen}"
-            case RecordsDeleted():
-                far = f"{event.to} the committed offset" if event.to in ("behind", "up-to", "past") else "all of them"
-                return f"fault {event.fault}: deleted records of {event.topic} ({far})"
-            case PartitionsAdded():
-                return f"fault {event.fault}: {event.topic} has {event.partitions[-1] + 1} partitions"
-            case TopicRecreated():
-                return f"fault {event.fault}: {event.topic} was created again, with the id {event.new_id}"
-            case PowerLost():
-                offsets = sum(each.last - each.first + 1 for each in event.lost)
-                those = counted(len(event.lost), "replica")
-                return f"fault {event.fault}: {those} lost {offsets:,} offsets that were not flushed"
-            case FaultOutcome():
-                return f"fault {event.fault}: {event.says}: {event.summary}"
-            case BrokerTrialEnded():
-                recorded = f"; its requests: {', '.join(event.requests)}" if event.requests else ""
-                return f"fault {event.fault}: {event.trial}: {event.summary}{recorded}"
-            case KillAimed() if event.missed:
-                return f"fault {event.fault}: not aimed: {event.missed}"
-            case FaultHealed():
-                return f"fault {event.fault}: healed"
-            case LoadRested():
-                return f"fault {event.fault}: the load was paused, and the state was saved for the verdict"
-            case FaultMissed() if event.left_out:  # the battery tells of its plans itself
-                return ""
-            case FaultNotDone():
-                return f"{event.kind}: {event.fault}: {event.reason}"
-            case NodeExited():
-                return f"{event.node} exited with status {event.code}, and no fault caused it"
-            case GroupAbandoned():
-                return f"{event.role} has left the group {event.group} and goes on running, so it is restarted"
-            case RetryAwaited():
-                return event.says
-            case Stalled():
-                return f"stalled: {event.reason}"
-            case Died():
-                return f"{event.source} has exited after an error of its client: {event}"
-        return ""
+        if line := line_of(event):
+            self._progress.say(line)

@@ -238,7 +238,7 @@ class Nemesis:
             started = self._started if first and not spec.from_start else time.monotonic()
             self._wait_for_first_commit(spec)
             left_s = max(0.0, started + spec.at_s - time.monotonic())
-            with awaiting(f"the time of fault {planned.id} to come", left_s):
+            with awaiting(f"the time of fault {planned.id} to come", left_s, is_planned=True):
                 is_given_up = context.aborted.wait(left_s)
             if is_given_up:
                 raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
@@ -290,7 +290,7 @@ class Nemesis:
         """
         context, app = self._context, self._context.plan.scenario.app
         since = len(context.history)
-        with awaiting(f"the time of fault {planned.id} to pass", planned.spec.lasts_s):
+        with awaiting(f"the time of fault {planned.id} to pass", planned.spec.lasts_s, is_planned=True):
             context.aborted.wait(planned.spec.lasts_s)
         if not must_commit_under(planned, context.plan, context.history.events()):
             return

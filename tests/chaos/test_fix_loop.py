@@ -47,8 +47,8 @@ def test_a_finding_ends_the_faults_and_its_fix_is_checked_warm(tmp_path):
     shown = at_a_terminal(draft, "battery", "app.toml", "--quick", "--keep")
     runs = draft / "runs" / "battery"
     assert all(text in shown for text in ("running", "s left", "What to do", "battery app.toml --last-failed --keep"))
-    assert "healed" not in shown
-    assert "healed" in (runs / "battery.log").read_text()
+    assert "the faults are being undone" not in shown
+    assert "the faults are being undone" in (runs / "battery.log").read_text()
     record = campaign.read(runs)
     assert [(outcome.case, outcome.classes) for outcome in record.wrong] == [("sweep", ["lost"])]
     assert len(list(runs.glob("shop-*/results.json"))) == 1

@@ -22,6 +22,7 @@ from tests.chaos.commands import last_line, onceproof
 pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.fixed_ports, pytest.mark.usefixtures("kept_cluster")]
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "how-to" / "your-service.md").read_text()
+WRONG_VALUE = r"FAILED: (at least )?\d+ episodes? ends? with a wrong value"
 ANSWERS = ["--yes=*.latest", "--no=*.repeats", "--no=position"]
 
 
@@ -44,7 +45,7 @@ def test_the_page_drafts_its_description_which_finds_the_mistake_and_passes_the_
     assert "".join(block("console").splitlines(keepends=True)[1:-2]) in drafted.stdout
     killed = onceproof(shop / "chaos", "battery", "app.toml", "--quick", "--quiet")
     headline = killed.stdout.splitlines()[-1]
-    assert headline.startswith("FAILED: wrong-aggregate")
+    assert re.match(WRONG_VALUE, headline)
     assert "killed after `COMMIT of totals`, before `OffsetCommit of orders`" in headline
     program = shop / "totals.py"
     program.write_text(program.read_text().replace('os.environ.get("REMEMBER")', '"yes"'))
@@ -87,7 +88,7 @@ def test_two_inputs_with_binary_keys_avro_and_ids_in_headers_and_in_nested_text(
     found = tomllib.loads((tmp_path / "chaos" / "app.toml").read_text())
     assert found["inputs"]["credited"]["rename"] == ["headers.id", "key", "value.details.invoice"]
     assert (found["workload"]["workers"], list(found["outputs"])) == (2, ["receipts", "wallets", "applied"])
-    assert last_line(tmp_path / "chaos", "--only=kill-worker").startswith("FAILED: wrong-aggregate")
+    assert re.match(WRONG_VALUE, last_line(tmp_path / "chaos", "--only=kill-worker"))
     monkeypatch.setenv("REMEMBER", "yes")
     assert last_line(tmp_path / "chaos", "--only=kill-worker").startswith("PASSED")
 

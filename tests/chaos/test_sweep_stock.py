@@ -71,7 +71,7 @@ def test_a_whole_sweep_finds_a_lost_update_without_a_control_run(chaos, tmp_path
     [finding] = chaos.run(described(tmp_path, "read-then-write")).findings
     assert (finding.cls, finding.cause.name) == ("wrong-aggregate", "lost-update")
     assert finding.cause.says.startswith(
-        "sample 2: another episode ran after `SELECT FROM stock`, while `UPDATE stock`"
+        "sample 2: overtaken by another episode after `SELECT FROM stock`, while `UPDATE stock`"
     )
     assert not (chaos.folder / "control").exists()
 

@@ -84,6 +84,7 @@ def test_the_page_of_a_battery_that_held() -> None:
     assert done.page().splitlines()[0] == "# orders: 2 of 2 runs valid"
     assert "| rebalances | valid | 2.5 s | [report](rebalances/report.html) |" in done.page()
     assert "repeat" not in done.page() and "Nothing." in done.page()
+    assert "requests break" not in done.page(brief=True)
 
 
 def test_the_page_of_a_battery_that_did_not_hold() -> None:

@@ -55,7 +55,8 @@ HEADLINES = {
         LOST,
         of_episodes([30], span([90, 91], "repeated"), cls="duplicate", cause=DUAL_WRITE),
     ],
-    "wrong-aggregate in 2 episodes from 3 inputs": [of_episodes([1, 2], span(range(3)), cls="wrong-aggregate")],
+    "corrupted in 1 episode from 3 inputs": [of_episodes([1], span(range(3)), cls="corrupted")],
+    "2 episodes end with a wrong value": [of_episodes([1, 2], span(range(3)), cls="wrong-aggregate")],
     "at least 9 inputs lack an output": [Finding(cls="lost", count=count, says="", inputs=count) for count in (4, 9)],
     "4 inputs lack an output, and reordered × 2": [
         Finding(cls="lost", count=8, says="", inputs=4),

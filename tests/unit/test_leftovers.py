@@ -82,7 +82,7 @@ def test_what_killed_processes_left_is_removed(home: Path, dead: int, capsys: py
     assert main.main(["clean"]) == commands.AS_EXPECTED
     told = capsys.readouterr().out
     assert [path for path in (*left, old) if path.exists() or f"removing {path}\n" not in told] == []
-    assert "9 files, folders, processes, containers and networks removed\n" in told
+    assert "9 leftovers were removed\n" in told
     assert all(path.exists() for path in kept)
     assert main.main(["clean"]) == commands.AS_EXPECTED
     assert capsys.readouterr().out == "there was nothing to remove\n"

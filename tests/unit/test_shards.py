@@ -189,7 +189,7 @@ def test_all_shards_together_are_the_whole_matrix(night, capsys):
 def test_an_interrupted_matrix_has_saved_its_baseline_and_resumes_with_the_old_one(night, capsys):
     assert night("night", "invalid stop", "--baseline=last.json") == 130
     assert capsys.readouterr().out.splitlines()[-1] == (
-        "FAILED: 1 result has changed, and 3 of 4 cases were not run; 0 cases passed, 1 failed, 3 left open; "
+        "FAILED: 1 result has changed, and 3 of 4 cases were not run; 0 cases passed, 1 failed, 3 not yet decided; "
         "`--resume` continues it"
     )
     assert baseline() == ["invalid", "valid", "valid", "invalid"]

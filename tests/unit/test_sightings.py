@@ -61,7 +61,7 @@ def headline(journal):
 )
 def test_an_unfinished_battery_tells_the_last_count_and_its_first_plan(journal, events, says):
     see(journal, *events)
-    assert headline(journal) == f"INCOMPLETE: there is no verdict; {says}0 plans passed, 2 left open"
+    assert headline(journal) == f"INCOMPLETE: there is no verdict; {says}0 plans passed, 2 not yet decided"
 
 
 def test_a_hung_plan_has_no_verdict_and_tells_what_was_seen(journal):

@@ -20,7 +20,7 @@ USUAL = [COMMIT, PAY, "OffsetCommit of orders"]
         ("lose the request", "close", f"`{PAY}` was lost on its way after `{COMMIT}`"),
         ("refuse", "answer", f"`{PAY}` got an error after `{COMMIT}`"),
         ("keep refusing", "answer", f"`{PAY}` failed once after `{COMMIT}`"),
-        ("overlap before", "hold", f"another episode ran after `SELECT FROM stock`, while `{PAY}` waited"),
+        ("overlap before", "hold", f"overtaken by another episode after `SELECT FROM stock`, while `{PAY}` waited"),
         ("SIGTERM while refusing", "answer", f"it got SIGTERM while `{PAY}` kept failing after `{COMMIT}`"),
         ("take over before", "hold", f"a second instance took over after `{COMMIT}`, while `{PAY}` waited"),
     ],

@@ -47,6 +47,38 @@ def test_the_wait_of_a_fault_is_told_and_not_the_wait_for_that_fault(printed):
     assert "waiting for worker-1 to commit" in printed.getvalue()
 
 
+def test_a_planned_wait_does_not_suggest_that_a_process_is_stuck(printed):
+    with Progress(console=Console(file=printed)) as progress:
+        progress.about_wait = lambda wait: f"{wait}; worker-1: in JoinGroup"
+        with waits.awaiting("its session to expire", 30, is_planned=True):
+            time.sleep(0.1)
+            progress.phase("work")
+            wait_for_line(printed, "waiting")
+    assert "waiting for its session to expire" in printed.getvalue()
+    assert "JoinGroup" not in printed.getvalue()
+
+
+def test_a_deadline_that_is_only_a_safeguard_is_not_told():
+    with waits.awaiting("the sweep to end", 4_500) as wait:
+        assert wait.line == "waiting for the sweep to end (0 s so far)"
+
+
+@pytest.mark.parametrize(("waited_s", "seen"), [(10, ""), (80, "OSError: refused")])
+def test_an_error_is_told_only_in_the_second_half_of_a_wait(waited_s, seen):
+    told = []
+
+    def is_up():
+        wait = waits._under_way[-1]
+        wait.began = time.monotonic() - waited_s
+        told.append(wait.seen)
+        if len(told) == 1:
+            raise OSError("refused")
+        return True
+
+    until("the brokers to start", is_up, deadline_s=60, every_s=0)
+    assert told == ["", seen]
+
+
 def test_work_without_a_wait_names_its_phase(printed):
     with Progress(console=Console(file=printed)) as progress:
         progress.phase("collect")

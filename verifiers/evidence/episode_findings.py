@@ -102,7 +102,7 @@ def _of_pair(paired: PairedEpisodeEnded, where: str) -> str:
     pair = Pair(*paired.pair)
     if paired.how == "serial":
         return f"episodes end with other effects in {where} if samples {pair.name} come in the other order"
-    says = f"episodes end with effects in {where} that samples {pair.name} do not have one after the other"
+    says = f"episodes end with other effects in {where} than if samples {pair.name} are sent one after the other"
     if paired.how == "batch":
         return says
     return f'{says}; if these can never come at once, set "{pair.name}" = "ordered" in [episodes.pairs]'

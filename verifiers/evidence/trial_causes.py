@@ -31,7 +31,8 @@ REPEATED = Cause(
     name="write-not-idempotent",
     says="In a trial, a write arrived again, and the episode has more effects than without a fault.",
     advice="Make that write harmless to repeat: use an idempotency key that follows from the input, a unique key, or "
-    "an inbox row in the same transaction.",
+    "an inbox row in the same transaction. If it goes to a topic, send the input's offset in one Kafka transaction "
+    "with it.",
 )
 OVERLAP = Cause(
     name="successor-overlaps",

@@ -108,7 +108,9 @@ class FaultOutcome(FaultEvent):
         """The outcome in a few words."""
         if self.reason or self.missing is not None:
             return "hung" if self.reason else f"not reached: {self.missing}"
-        recovered = "fired" if self.recovery_s is None else f"recovered in {self.recovery_s:.1f} s"
+        if self.recovery_s is None:
+            return "took effect, and an instance exited" if self.crashes else "took effect"
+        recovered = f"recovered in {self.recovery_s:.1f} s"
         return f"exited and {recovered}" if self.crashes else recovered
 
 

@@ -71,10 +71,10 @@ class LastWait:
                 self._changed_at = time.monotonic()
             rested_s = time.monotonic() - self._changed_at
             differences = f"{counted(len(self._outcome.differences), 'difference')} from the expected effects"
-            if patience_s() >= finality.HELD_S and rested_s > finality.SURPLUS_S and not self._has_told:
+            if patience_s() >= finality.MISSING_S and rested_s > finality.SURPLUS_S and not self._has_told:
                 self._has_told = True
                 self._say(
-                    "some effects may still come, as from an outbox; waiting until nothing has changed for "
+                    "the effects differ, but some may come late; waiting until nothing has changed for "
                     f"{self.seconds_for(patience_s()):.0f} s"
                 )
             return "" if rested_s >= self.seconds_for(patience_s()) else differences

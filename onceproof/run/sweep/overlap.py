@@ -66,7 +66,7 @@ class Overlap(Attempt):
                 self.sending.allow(steps)
                 sent.append(thread.submit(self.sending.send, steps))
                 self._await_others(began)
-                self._tools.crew.note("the first step goes on")
+                self._tools.crew.note(f"only now, the held {strike.target} is let through")
             finally:
                 operations.end_trap(trap)
         for future in sent:

@@ -23,7 +23,7 @@ def limits(
         yield f"the sweep has no trials after sample {len(recorded.of_steps)}, since {recorded.why_partial}"
     if alike := [str(step + 1) for step in sorted(step for kind in kinds for step in kind.alike)]:
         samples = f"sample{'s' * (len(alike) > 1)} {words.listed(alike)}"
-        yield f"no trial aims at {samples}, since another sample is of the same kind"
+        yield f"no trial aims at {samples}, since another sample causes the same operations"
     if idle := dict.fromkeys(target_of(other) for other in recorded.idle if other.operation.is_write):
         yield f"no trial aims at {words.listed(idle)}, which the program also sends while it is idle"
     if recorded.lacks_commits:

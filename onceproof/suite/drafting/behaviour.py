@@ -211,7 +211,7 @@ def _instances(work: Table, seen: Observation, why_alone: str) -> None:
     if seen.start.instances:
         work.set("workers", seen.start.instances, "instances")
     elif why_alone:
-        work.set("workers", 1, f"One instance, since {why_alone}. Testing with a zombie needs two.")
+        work.set("workers", 1, f"One instance, since {why_alone}. So no race between instances is tested.")
     else:
         work.set("workers", 2, "instances; write 1 if two must never run at once")
 

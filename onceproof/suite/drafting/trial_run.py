@@ -194,7 +194,7 @@ class Trial:
         order = StepOrder(load.renaming, partitions, {})
         if not swaps.unordered_pairs(load, order):
             return None
-        self._say("sending the samples that nothing keeps in order in both orders")
+        self._say("some samples could overtake each other, so they are sent in both orders")
         return swaps.send(rig, load, order, experiment.settle_s)
 
     @property

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
+from onceproof.harness.base.text import duration
 from onceproof.harness.record.campaign import CampaignRecord, Coverage, Outcome, SkippedBy
 from onceproof.harness.record.exploration import Unexplained
 from onceproof.harness.record.results import Limit, Lint
@@ -143,6 +144,7 @@ class Battery:
         return template.render(
             battery=self,
             brief=brief,
+            lasted=duration(self.seconds or sum(result.seconds for result in self.tried)),
             limits=[markdown_text(limit.line) for limit in self.limits],
             plans=Table(("plan", "verdict", "recovery", "report"), map(_row, self.tried)),
             lints=Table(("lint", "source", "what can go wrong"), lints),

@@ -161,7 +161,7 @@ class BatteryStrategy:
         if self._quick and (sweep := [case for case in waiting if case.sweeps]):
             return sweep
         if self._may_open and (chosen := opening.plans_of(waiting)):
-            self._announce([chosen])
+            self._announce([chosen], "one run tries these plans, if they fit what the application does")
             return [chosen]
         if not waiting:
             return []
@@ -176,9 +176,9 @@ class BatteryStrategy:
         self._announce(groups)
         return groups
 
-    def _announce(self, groups: Sequence[Sequence[Case]]) -> None:
+    def _announce(self, groups: Sequence[Sequence[Case]], says: str = "one run tries these plans") -> None:
         for group in (group for group in groups if len(group) + len(groups) > 2):
-            self.journal.say(fitted(f"one run tries these plans: {', '.join(plan.id for plan in group)}"))
+            self.journal.say(fitted(f"{says}: {', '.join(plan.id for plan in group)}"))
 
     @property
     def _first_at_s(self) -> float:
