@@ -66,3 +66,4 @@ def test_amounts_that_name_no_input_need_a_restart(tmp_path, happened, name):
     run.start(0, init=False)
     run.fetch(10)
     assert cause_of(run, tmp_path / "restart", {"happened": happened}).name == name
+    assert cause_of(run, tmp_path / "of a model", {"happened": happened, "numbers": [12]}) is None

@@ -16,7 +16,7 @@ from onceproof.verifiers.checks import model as model_check
 from onceproof.verifiers.evidence.tables import Tables
 from tests.mutants import loads
 from tests.mutants.catalogue import APP_BY_KEY, describe, place_of, recorded
-from tests.mutants.contents import set_fields
+from tests.mutants.contents import rewrite, set_fields
 
 pytestmark = pytest.mark.long
 _TOTALS = {
@@ -35,13 +35,18 @@ def run():
 def judged(run, spark, tmp_path):
     """Returns the finding of a run in which the application has applied these inputs; `extra` is added by key."""
 
-    def judge(kind, applied, extra=None):
+    def judge(kind, applied, extra=None, deletes=()):
         (sql, total), amounts = _TOTALS[kind], {}
         for each in applied:
             amounts.setdefault(each["key"], []).append(each["amount"])
         for key, last in {row["key"]: row for row in sorted(run.outputs, key=place_of)}.items():
             set_fields(run, last, total=total(amounts[key]) + (extra or {}).get(key, 0))
-        describe(run, {"sql": f"SELECT key, {sql} AS total FROM inputs GROUP BY key", "compare": "final-per-key"})
+            if key in keys(deletes):
+                rewrite(run, last, value=None)
+        numbers = ", ".join(str(each["number"]) for each in deletes)
+        having = f"HAVING max(number) NOT IN ({numbers})" if deletes else ""
+        query = f"SELECT key, {sql} AS total FROM inputs GROUP BY key {having}"
+        describe(run, {"sql": query, "compare": "final-per-key"})
         folder = run.write(tmp_path / "run")
         tables = Tables(folder, spark, plan.read(folder / "plan.json"), history.read(folder / "history.jsonl"))
         [found] = model_check.CHECK.judge(tables).findings
@@ -103,6 +108,18 @@ def test_dropped_last_values_are_named(run, judged):
     found = judged("last values", without(loads.inputs(run), dropped))
     assert list(found.ranges) == [range_of(run, "dropped", dropped)]
     assert found.count == found.reproduced == len(dropped)
+
+
+def test_a_dropped_range_whose_beginning_leaves_no_trace_is_no_overwrite(run, judged):
+    """A key has no row after either of two deletes, so the dropped one seems to have stayed."""
+    own = loads.inputs(run, 0)
+    delete, first_dropped, dropped_delete = [each for each in own if each["key"] == own[-1]["key"]][-7:-4]
+    assert dropped_delete["offset"] > first_dropped["offset"] + 1  # another key then seems to begin the range
+    dropped = own[own.index(first_dropped) :] + loads.inputs(run, 2)[-36:]
+    found = judged("last values", without(loads.inputs(run), dropped), deletes=[delete, dropped_delete])
+    assert {each.happened for each in found.ranges} == {"dropped"}
+    assert found.count == len(keys(dropped))
+    assert found.reproduced >= found.count - 1
 
 
 def test_older_values_that_won_are_no_dropped_range(run, judged):

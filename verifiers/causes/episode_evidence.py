@@ -103,7 +103,9 @@ def _has_failures(run: Run) -> bool:
 
 
 def _after_restart(run: Run, finding: Finding, happened: str, says: str) -> Episode | None:
-    restarts = _restarts(run) if _has_only(finding, happened) and not _has_failures(run) else []
+    """A model's wrong rows say what has `happened` too, but to inputs whose `numbers` its replay has found."""
+    is_of_amounts = _has_only(finding, happened) and not any("numbers" in sample for sample in finding.samples)
+    restarts = _restarts(run) if is_of_amounts and not _has_failures(run) else []
     if not restarts:
         return None
     ended, successor, at, _ = restarts[0]

@@ -150,11 +150,17 @@ class _Search:
         return {key for key in self.wrong - state.present if np.isin(state.members(key)[-1:], waiting).any()}
 
     def by_older_values(self) -> Iterator[Explanation]:
-        """Where an input replaces the row of its key, the row tells the last input that has stayed."""
+        """Where an input replaces the row of its key, the row tells the last input that has stayed.
+
+        Leaving out all inputs behind those always gives the rows. That shows an overwrite only if ranges do not.
+        """
         if (stayed := self._stayed(_singles)) is None:
             return
         lost, runs = self._behind(stayed)
-        yield from self._tested([Affected("dropped", each) for each in runs])
+        for of_ranges in self._tested([Affected("dropped", each) for each in runs]):
+            yield of_ranges
+            if len(self.wrong - of_ranges.keys) <= _BROKEN_SHARE * len(self.wrong):
+                return
         if len(lost) and any(each >= 0 for each in stayed.values()):
             yield from self._tested([Affected("overwritten", lost[it]) for it in by_value(self.places.partition[lost])])
 
