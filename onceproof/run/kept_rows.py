@@ -56,8 +56,11 @@ def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInpu
     candidates: list[Kept] = []
     for path in _id_paths(flat_rows, by_id):
         owned = [(due, row) for row in flat_rows if path in row for due in by_id.get(row[path], ())]
+        if all(due.is_delivered for due, _ in owned):  # speed: each member of a long JSON array has a path
+            continue
         candidates.append(_by_presence(table, owned, inputs))
-        candidates += _by_state(table, owned)
+        if any(due.is_delivered for due, _ in owned):  # speed: without these, no state is a usual one
+            candidates += _by_state(table, owned)
     found = []
     explained: set[int] = set()
     for kept in sorted(candidates, key=lambda kept: -len(kept.numbers)):

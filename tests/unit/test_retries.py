@@ -60,6 +60,14 @@ def test_a_waiting_row_excuses_only_its_own_input():
     assert kept(lambda number, _: {"a": number, "b": number != 25}) == {25}
 
 
+def test_a_long_array_of_delivered_ids_is_not_examined_member_by_member(monkeypatch):
+    inputs = [kept_rows.DueInput(number=n, id=f"o{n}", content={}, is_delivered=n < 990) for n in range(1_000)]
+    snapshot = {"state": json.dumps([due.id for due in inputs if due.is_delivered])}
+    for name in ("_by_presence", "_by_state"):
+        monkeypatch.setattr(kept_rows, name, lambda *_: pytest.fail("this takes as long as there are inputs"))
+    assert kept_rows.find("snapshots", [snapshot], inputs) == []
+
+
 def test_a_relay_that_has_not_begun_keeps_all():
     assert len(kept(lambda number, _: {"a": number}, missing=range(200))) == 200
 
