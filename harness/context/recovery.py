@@ -288,7 +288,7 @@ class RecoveryWatch:
             if offsets:
                 offsets.begin()
             if silent:
-                return f"no commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
+                return f"no new commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
             still = offsets.remaining(commits) if offsets else {}
             return offsets.describe(still) if offsets and still else ""
 

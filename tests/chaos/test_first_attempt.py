@@ -55,7 +55,7 @@ def test_a_built_in_user_one_broker_and_batched_calls_get_a_draft_that_runs(tmp_
     assert drafted["app"]["env"]["KAFKA_BROKER_LIST"] == f"localhost:{drafted['app']['port']}"
     assert drafted["dependencies"]["postgres"]["address"].startswith("postgresql://clerk@localhost:5432")
     assert drafted["outputs"]["archive-api"]["service"]["records"] == "json: $.items"
-    assert "In the rehearsal, the program coped with a kill" in ended.stdout
+    assert "In a short rehearsal with faults, the effects were right after a kill" in ended.stdout
 
 
 def init_shape(folder, shape, topic, samples, *options):
@@ -105,7 +105,7 @@ def test_a_script_that_sends_nothing_is_told_what_the_program_takes(tmp_path):
     shutil.copy(Path(__file__).with_name("recorded_desk.py"), tmp_path / "desk.py")
     ended = onceproof(tmp_path, "init", "chaos", "--record", "echo no luck; exit 3", "--", "python", "desk.py")
     assert ended.returncode == 2
-    assert "it ended with status 3: no luck" in ended.stderr
+    assert 'it ended with status 3, and printed "no luck"' in ended.stderr
     assert "writes to the topic replies or the port 8731 or its database" in ended.stderr
 
 

@@ -121,7 +121,7 @@ def chosen(calls: Sequence[Sent[Call]], left_out: LeftOut) -> Iterator[Sent[Call
         if not sent.content.only_reads or _is_needed(sent.content, contents[:index], contents[index + 1 :]):
             yield sent
         else:
-            left_out.add("read|reads that nothing needs, such as a poll")
+            left_out.add("read|reads of your API that no later request needs, such as a poll")
 
 
 def _of_one_api(calls: Sequence[Sent[Call]], left_out: LeftOut) -> Iterator[Sent[Call]]:

@@ -152,7 +152,7 @@ class Session:
         if not self._status:
             return ""
         says = self._trial.run.plan.scenario.redaction.text(last_error(child.log))
-        return f"ended with status {self._status}: {says}"
+        return f'ended with status {self._status}, and printed "{says}"'
 
     def _why_nothing(self, failure: str) -> str:
         reasons = [f"it {failure}"] if failure else []
