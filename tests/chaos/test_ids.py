@@ -28,5 +28,6 @@ def test_a_right_consumer_is_valid(chaos) -> None:
 @pytest.mark.parametrize(
     ("mistake", "cls"), [("batch-dropped-at-record", "lost"), ("read-uncommitted", "aborted-read")]
 )
+@pytest.mark.replayed
 def test_a_mistake_is_found(chaos, mistake: str, cls: str) -> None:
     assert named(chaos.run(copier(mistake))) == {mistake: {cls}}
