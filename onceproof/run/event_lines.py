@@ -73,9 +73,8 @@ def line_of(event: Event) -> str:
 
 
 def _of_outcome(event: FaultOutcome) -> str:
-    """A fault without words of its own is described by its name and its keys, which are left to the report."""
-    name = event.fault.partition("-")[2]
-    fault = f"fault {event.fault}" if event.says.startswith(name) else f"fault {event.fault} ({event.says})"
+    """The keys of the fault are left to the report."""
+    fault = f"fault {event.fault}"
     if event.reason:
         return f"the application has not recovered from {fault}"
     if event.missing is not None:

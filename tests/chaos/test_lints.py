@@ -8,7 +8,6 @@ from onceproof.cli import scenarios
 from onceproof.cli.applications import smoke_run
 from onceproof.harness.model.scenarios import scenario
 from onceproof.pytest_plugin import Chaos
-from tests.recordings import replayed
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 
@@ -18,8 +17,8 @@ pytestmark = [pytest.mark.chaos, pytest.mark.long]
     [
         pytest.param("copy-broker-killed", "librdkafka", []),
         pytest.param("copy-broker-killed", "java", []),
-        replayed("control-read-uncommitted", "librdkafka", ["unstable-offsets", "read-uncommitted"]),
-        replayed("control-at-least-once", "librdkafka", ["offsets-apart", "outside-transaction"]),
+        ("control-read-uncommitted", "librdkafka", ["unstable-offsets", "read-uncommitted"]),
+        pytest.param("control-at-least-once", "librdkafka", ["offsets-apart", "outside-transaction"]),
     ],
 )
 def test_lints_of_a_run_without_faults(chaos: Chaos, name: str, client: str, expected: list[str]) -> None:

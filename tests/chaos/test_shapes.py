@@ -74,7 +74,6 @@ def test_each_input_is_on_one_of_two_topics(chaos):
 
 
 @pytest.mark.long
-@pytest.mark.replayed
 def test_inputs_on_both_topics_and_on_neither_are_found(chaos):
     results = judged(chaos, dead_letters("--misroute", faults=[]), "invalid: duplicate, lost")
     endings = [amount(number) % 100 for number in range(results.counts["inputs"])]
@@ -114,7 +113,6 @@ def test_rows_of_an_aborted_transaction_are_inserted_again(chaos):
 
 
 @pytest.mark.long
-@pytest.mark.replayed
 def test_idempotent_rows_beside_a_topic_are_valid(chaos):
     results = judged(chaos, topic_and_table("--idempotent"), "valid")
     assert results.counts["outputs"] == 2 * results.counts["inputs"]
@@ -159,7 +157,6 @@ def test_the_same_program_is_not_exactly_once(chaos):
 
 @pytest.mark.long
 @pytest.mark.parametrize("group", [True, False], ids=["group", "checkpoint"])
-@pytest.mark.replayed
 def test_at_least_once_allows_no_loss(chaos, group):
     loaded = without_transactions("commit-first", "at-least-once", group=group)
     results = judged(chaos, loaded, "invalid: lost (at-least-once)")

@@ -19,10 +19,6 @@ KILL = {"fault": "4-kill-worker", "says": "kill-worker (worker-0, skip session, 
         ({"crashes": 2}, "fault 4-kill-worker has struck the application; it had exited 2 times"),
         ({"reason": "worker-0 waits"}, "the application has not recovered from fault 4-kill-worker"),
         ({"missing": "worker-0 did not run"}, "fault 4-kill-worker has not taken effect: worker-0 did not run"),
-        (
-            {"fault": "0-hold-outputs", "says": "SIGKILL while invoices is held", "recovery_s": 11.5},
-            "the application has recovered from fault 0-hold-outputs (SIGKILL while invoices is held) in 11.5 s",
-        ),
         ({"fault": "0-sweep"}, ""),
     ],
 )
