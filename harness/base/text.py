@@ -18,6 +18,11 @@ def counted(count: int, noun: str) -> str:
     return " ".join([f"{count:,}", *(each.split("|")[0 if count == 1 else -1] for each in noun.split(" "))])
 
 
+def how_often(count: int) -> str:
+    """Return `once`, `2 times` and so on."""
+    return "once" if count == 1 else f"{count} times"
+
+
 def duration(seconds: float) -> str:
     """Return a time in its largest unit of which it has two: `90 s`, `15 min`, `20 h`, `3 d`."""
     unit, size = next((each for each in (("d", 86_400), ("h", 3_600), ("min", 60)) if seconds >= 2 * each[1]), ("s", 1))

@@ -288,7 +288,8 @@ class RecoveryWatch:
             if offsets:
                 offsets.begin()
             if silent:
-                return f"no new commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
+                names = ", ".join(f"worker-{worker}" for worker in sorted(silent))
+                return f"no new commit of {names}"
             still = offsets.remaining(commits) if offsets else {}
             return offsets.describe(still) if offsets and still else ""
 

@@ -7,6 +7,7 @@ It never sent `INSERT INTO outbox` again.
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
+from onceproof.harness.base.text import how_often
 from onceproof.harness.episodes import words
 from onceproof.harness.model.plans import trials
 from onceproof.harness.model.plans.trials import Strike
@@ -166,7 +167,7 @@ def _of_strike(event: TrialEnded, strike: Strike, at: float) -> str:
 
 def _times_refused(event: TrialEnded, strike: Strike) -> str:
     times = sum(bool(other.action) for other in event.operations if target_of(other) == strike.target)
-    return "once" if times == 1 else f"{times} times"
+    return how_often(times)
 
 
 def _killed_at(event: TrialEnded, hit_at: float) -> float:

@@ -1,6 +1,6 @@
 """The progress line of each event that the owner of a service wants to see."""
 
-from onceproof.harness.base.text import counted
+from onceproof.harness.base.text import counted, how_often
 from onceproof.harness.record.events import (
     BrokerTrialEnded,
     Died,
@@ -79,7 +79,7 @@ def _of_outcome(event: FaultOutcome) -> str:
         return f"the application has not recovered from {fault}"
     if event.missing is not None:
         return f"{fault} has not taken effect: {event.missing}"
-    exits = f"; it had exited {'once' if event.crashes == 1 else f'{event.crashes} times'}" * bool(event.crashes)
+    exits = f"; it had exited {how_often(event.crashes)}" if event.crashes else ""
     if event.recovery_s is None:
         return f"{fault} has struck the application{exits}"
     return f"the application has recovered from {fault} in {event.recovery_s:.1f} s{exits}"

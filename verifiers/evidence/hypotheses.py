@@ -157,9 +157,11 @@ class _Search:
         if (stayed := self._stayed(_singles)) is None:
             return
         lost, runs = self._behind(stayed)
-        for of_ranges in self._tested([Affected("dropped", each) for each in runs]):
-            yield of_ranges
-            if len(self.wrong - of_ranges.keys) <= _BROKEN_SHARE * len(self.wrong):
+        dropped_ranges = [Affected("dropped", inputs) for inputs in runs]
+        for explanation in self._tested(dropped_ranges):
+            yield explanation
+            unexplained = self.wrong - explanation.keys
+            if len(unexplained) <= _BROKEN_SHARE * len(self.wrong):
                 return
         if len(lost) and any(each >= 0 for each in stayed.values()):
             yield from self._tested([Affected("overwritten", lost[it]) for it in by_value(self.places.partition[lost])])

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from onceproof.harness.base.text import counted
+from onceproof.harness.base.text import counted, how_often
 from onceproof.suite.analysis import words
 from onceproof.suite.analysis.findings import Problem
 from onceproof.suite.analysis.runs import Evidence
@@ -32,7 +32,7 @@ def statistics(evidence: Evidence) -> Iterator[str]:
     counts = tallies(evidence)
     if clean := [decided for broke, decided in counts.values() if not broke]:
         fewest, least = min(clean), "at least " * (len(set(clean)) > 1)
-        times = "once" if fewest == 1 else f"{fewest} times"
+        times = how_often(fewest)
         said = f"Where a scenario held on a setup, it ran there {least}{times}."
         if fewest < _FEW:
             yield f"{said} A bug that shows in only half of the runs would be missed one time in {2**fewest}."
