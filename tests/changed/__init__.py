@@ -7,6 +7,7 @@ What a test uses is a set of keys:
     docs/catalogue.md             a file that it read, or a module that one of its child processes imported
     scenarios/bugs/               the names in a folder that it listed
     *programs                     a group of files whose use cannot be observed; `tree.GROUPS` has them
+    *applications/flink           an example, if it read one of that example's files
 
 `plugin` records them, `changes` says which keys differ since a pass, and `plan` chooses the tests for a time.
 """

@@ -2,8 +2,10 @@
 
 import ast
 import hashlib
+from collections import defaultdict
 
-_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
+from tests.changed import definitions
+from tests.changed.definitions import FUNCTIONS
 
 
 def digest(data):
@@ -13,35 +15,46 @@ def digest(data):
 def of(source):
     """Return for each unit its digest, the lines of its body, and the names that it imports.
 
-    Comments and layout do not count. A file that does not parse has a single unit.
+    A function also has the names that it `refers` to, and the rest has what it `defines`. Comments and layout do not
+    count. A file that does not parse has a single unit.
     """
     try:
         module = ast.parse(source)
     except (SyntaxError, ValueError):
         return {"": {"digest": digest(source), "lines": [0, 0], "imports": []}}
     units = {}
+    defines = _defines(module)
+    imported = definitions.origins(definitions.statements(module))
     for name, function in _functions(module):
         unique = name
         while unique in units:  # an overload, or the setter of a property
             unique += "'"
         units[unique] = _unit(function, [function.body[0].lineno, function.end_lineno + 1])
+        units[unique]["refers"] = sorted(definitions.references(function, imported))
         function.body = function.body[:1] if ast.get_docstring(function) else []
-    module.body = [each for each in module.body if not _is_helper(each)]
-    units[""] = _unit(module, [0, 0])
+    module.body = [each for each in module.body if not definitions.is_helper(each)]
+    units[""] = _unit(module, [0, 0]) | {"defines": defines}
     return units
+
+
+def _defines(module):
+    texts = defaultdict(str)
+    refers = defaultdict(set)
+    for name, text, references in definitions.of(module):
+        texts[name] += text
+        refers[name] |= references
+    return {
+        name: {"digest": digest(text.encode()), "refers": sorted(refers[name]), "is_import": text.startswith("import ")}
+        for name, text in texts.items()
+    }
 
 
 def _functions(parent, prefix=""):
     for node in parent.body:
-        if isinstance(node, _FUNCTIONS):
+        if isinstance(node, FUNCTIONS):
             yield prefix + node.name, node
         elif isinstance(node, ast.ClassDef):
             yield from _functions(node, f"{prefix}{node.name}.")
-
-
-def _is_helper(node):
-    """Return whether a definition matters only to the code that calls it."""
-    return isinstance(node, _FUNCTIONS) and node.name.startswith("_") and not node.decorator_list
 
 
 def _unit(node, lines):

@@ -17,10 +17,11 @@ from tests.changed import reach
 from tests.changed.changes import Changes
 from tests.changed.records import Records
 from tests.changed.tracing import Tracer, arc
-from tests.changed.tree import ALWAYS, PROGRAMS, folders_of
+from tests.changed.tree import ALWAYS, PROGRAMS, example_of, folders_of
 
 _SPARK = "verifiers/spark/session.py"
 _OF_CHAOS = "onceproof/pytest_plugin.py"
+_OUTLIVE_A_TEST = ("harness/cluster/", "verifiers/spark/")  # the first test starts these for all that follow
 _FAILURE_MAX = 6_000
 # The variables and options that change what a test does.
 _OF_ALL = ("ONCEPROOF_CASES", "ONCEPROOF_SPARK_SHORTCUTS")
@@ -36,7 +37,7 @@ _OF_CLUSTERS = (
 
 
 def pytest_addoption(parser):
-    parser.addoption("--untraced", action="store_true", help="trace no lines, and count each loaded module as a whole")
+    parser.addoption("--untraced", action="store_true", help="trace no lines, but calls or else whole modules")
     parser.addoption("--beside-others", action="store_true", help="record no processor time, since others work too")
     parser.addoption("--again", action="store_true", help="run also the tests whose pass still holds")
     parser.addoption("--chosen", type=Path, help="a JSON list of the tests to run, in their order")
@@ -78,6 +79,10 @@ def _is_collected(path):
     return name == "conftest.py" or name.startswith("test_")
 
 
+def _with_examples(keys):
+    return keys.union(filter(None, map(example_of, keys)))
+
+
 def _busy_s():
     """Return the processor time of the whole machine, since brokers and containers are no children of a test."""
     spent = psutil.cpu_times()
@@ -96,6 +101,7 @@ class Recorder:
         self._outcomes = set()
         self._failure = ""
         self._reached = {}
+        self._of_earlier_tests = set()
         self._lines = {}
         self._listed = {}
 
@@ -217,14 +223,18 @@ class Recorder:
             uses.add(shared)
         file = item.getparent(pytest.Module).nodeid
         ended, living = self._tracer.children.reported()
-        keys = self._keys(uses) | ended | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
+        keys = self._keys(uses) | _with_examples(ended) | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
         keys.update(f"{conftest}::" for conftest in _conftests_of(file))
-        if self._options.untraced:
+        by_module = self._options.untraced and not self._tracer.by_call
+        if by_module:
             keys |= self._loaded_for(file)
+        elif needs_cluster(item):
+            self._of_earlier_tests.update(key for key in keys if key.startswith(_OUTLIVE_A_TEST))
+            keys |= self._of_earlier_tests
         needs_spark = _asks_for_spark(item) or f"{_SPARK}::session" in keys or _SPARK in ended
         if needs_spark or keys & {PROGRAMS, _SPARK}:
             keys |= living | {PROGRAMS}
-        if self._options.untraced and (earlier := self._records.results.get(name_of(item))):
+        if by_module and (earlier := self._records.results.get(name_of(item))):
             keys.update(earlier["uses"])  # its functions still tell how likely a change is to concern it
         named = [self._tree.module(value) for name, value in item.user_properties if name == "subject"]
         result = {
@@ -234,6 +244,7 @@ class Recorder:
             **times,
             "failure": self._failure,
             "shared": {label: shared_s for label, _, shared_s in fixtures},
+            "needs_cluster": needs_cluster(item),
             "needs_spark": needs_spark,
             "subjects": [*self._records.subjects(file), *named],
             "uses": sorted(keys),
@@ -262,7 +273,7 @@ class Recorder:
                 if path not in self._lines:
                     self._lines[path] = _UnitOfArc(path, self._records.units(self._tree.digests[path]))
                 keys.update(map(self._lines[path].__getitem__, arcs))
-        return keys - {None}
+        return _with_examples(keys - {None})
 
 
 class _UnitOfArc(dict):

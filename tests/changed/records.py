@@ -7,7 +7,7 @@ import zlib
 from tests.changed import outline
 from tests.changed.tree import Tree
 
-FILE = "build/test-records-2.sqlite"  # the number changes with what a record has
+FILE = "build/test-records-3.sqlite"  # the number changes with what a record has
 
 
 class Shelf:

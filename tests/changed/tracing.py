@@ -17,6 +17,7 @@ from pathlib import Path
 
 from coverage import Coverage
 
+from tests.changed import calls
 from tests.changed.children import Children
 
 _READS = frozenset({"open", "os.scandir", "os.listdir"})
@@ -44,12 +45,16 @@ class Uses:
 
 
 class Tracer:
-    """Without `by_line`, nothing is slowed down. `by_name` has the modules that were imported by a computed name."""
+    """Without `by_line`, nothing is slowed down, and `by_call` says whether Python can tell which functions run.
+
+    `by_name` has the modules that were imported by a computed name.
+    """
 
     def __init__(self, tree, *, by_line):
         self.imports = {}
         self.by_name = set()
-        self.children = Children(tree)
+        self.by_call = not by_line and calls.ARE_OBSERVABLE
+        self.children = Children(tree, by_call=self.by_call)
         self._tree = tree
         self._root = str(tree.root)
         self._open = []
@@ -57,6 +62,7 @@ class Tracer:
         self._lock = threading.RLock()
         self._caches = weakref.WeakKeyDictionary()
         self._coverage = None
+        self._calls = calls.Calls() if self.by_call else None
         sys.addaudithook(self._audit)
         self._watch_caches()
         self._watch_imports()
@@ -94,11 +100,17 @@ class Tracer:
     def close(self):
         if self._coverage:
             self._coverage.stop()
+        if self._calls:
+            self._calls.close()
+            self._calls = None
         self.children.close()
 
     def _collect(self):
         new = Uses()
         new.keys, self._read = self._read, set()
+        for code in self._calls.take() if self._calls else ():
+            if self._is_ours(code.co_filename) and (path := self._tree.key(code.co_filename)):
+                new.keys.update(calls.keys(path, code.co_qualname))
         # The public way to these sets leads through SQLite, which takes longer than most tests.
         for file, arcs in list(self._coverage._collector.data.items()) if self._coverage else ():
             if arcs:

@@ -10,6 +10,7 @@ ALWAYS = "*always"
 PROGRAMS = "*programs"
 SOURCE = "*source"
 EVERYTHING = "*everything"
+EXAMPLES = "*examples"
 _ENVIRONMENT = ("requirements.lock", "pyproject.toml")
 _TIMES = ("tests/durations.json", "tests/live/times.json")  # recording them must not end a pass
 _READ_BY_PYTHON = (".py", ".md", ".toml", ".json", ".jsonl", ".xz", ".html", ".css", ".svg", ".png")
@@ -17,7 +18,9 @@ GROUPS = {
     # Arrow and Spark open Parquet files without Python.
     ALWAYS: lambda path: path in _ENVIRONMENT or path.endswith(".parquet"),
     # Java, Go, shell scripts and images, for a test that starts a process or uses Spark.
-    PROGRAMS: lambda path: not path.endswith(_READ_BY_PYTHON) or path.startswith(("applications/", "compose/")),
+    PROGRAMS: lambda path: not example_of(path) and (not path.endswith(_READ_BY_PYTHON) or path.startswith("compose/")),
+    # For a child process whose command names the folder of the examples.
+    EXAMPLES: lambda path: path.startswith("applications/"),
     # For a child process that has an environment of its own, and so cannot report what it reads.
     SOURCE: lambda path: not path.endswith(".md") and not Path(path).name.startswith("test_"),
     # For a child process that reads the whole checkout.
@@ -56,6 +59,13 @@ def _files_of(name):
     stem = name.replace(".", "/")
     stems = (stem, stem.removeprefix("onceproof/"))  # the package has links to the folders at the top
     return [each + ending for each in stems for ending in (".py", "/__init__.py")]
+
+
+def example_of(key):
+    """Return the group of the example that has a file, or None. Who reads one of its files may run all of them."""
+    top, _, rest = key.partition("/")
+    example, slash, _ = rest.partition("/")
+    return f"*{top}/{example}" if top == "applications" and slash else None
 
 
 def may_define(name):

@@ -50,7 +50,7 @@ def test_fills(): assert shop.fee() == 7
 def test_hits(): assert shop.fee() == 7
 def test_sets_up(door): assert door
 def test_reuses(door): assert door
-def test_reads(): assert Path("scenarios/a.toml").read_text()
+def test_reads(): assert Path("scenarios/a.toml").read_text() == Path("applications/a/app.toml").read_text()
 def test_lists(): assert list(Path("scenarios").glob("*.toml"))
 def test_exists(): assert not Path("scenarios/b.toml").exists()
 def test_child(): subprocess.run([sys.executable, "tool.py"], check=True)
@@ -65,6 +65,9 @@ FILES = {
     "tool.py": "import helper\n",
     "helper.py": "",
     "Reader.java": "",
+    "applications/a/app.toml": "name = 'a'",
+    "applications/a/Job.java": "",
+    "applications/b/Job.java": "",
     "README.md": "",
     "requirements.lock": "",
     "scenarios/a.toml": "name = 'a'",
@@ -86,7 +89,7 @@ def changed(folder, *options, module="tests.changed"):
 def recorded(tmp_path_factory):
     folder = tmp_path_factory.mktemp("shop")
     for name, text in FILES.items():
-        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
     done = changed(folder, "-p", "tests.changed.plugin", module="pytest")
@@ -113,6 +116,8 @@ def shop(recorded, tmp_path):
         ("scenarios/b.toml", "", "name = 'b'", "lists exists"),
         ("helper.py", "", "A = 1", "child"),
         ("Reader.java", "", "class Reader {}", "child"),
+        ("applications/a/Job.java", "", "class Job {}", "reads"),
+        ("applications/b/Job.java", "", "class Job {}", ""),
         ("requirements.lock", "", "pytest==9", EVERY),
         ("tests/conftest.py", "", "A = 1\n", EVERY),
         ("shop.py", "def net", "def net(", EVERY),

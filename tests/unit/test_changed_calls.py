@@ -1,0 +1,127 @@
+"""A test with a cluster runs again if a function that it called has changed, or a name to which that one refers."""
+
+import shutil
+import subprocess
+from contextlib import closing
+
+import pytest
+
+from tests.changed import calls, plan
+from tests.changed.changes import Changes
+from tests.changed.records import Records
+from tests.unit.test_changed import changed
+
+RATES = '''"""Rates."""
+from dataclasses import dataclass
+
+_PERCENT = 19
+VAT = _PERCENT / 100
+FEE = 7
+
+def _start():
+    return 1
+
+FIRST = _start()
+
+@dataclass
+class Price:
+    net: int = 100
+
+    def doubled(self):
+        return 2 * self.net
+
+    @property
+    def cents(self):
+        return 100 * self.net
+
+    @cents.setter
+    def cents(self, value):
+        self.net = value // 100
+'''
+SHOP = """
+import rates
+from rates import FEE as CHARGE, FIRST, Price
+
+def net():
+    return Price().net
+
+def gross():
+    return 100 * rates.VAT
+
+def fee():
+    return (lambda: CHARGE)()
+
+def cheaper(price):
+    price.cents = 1
+"""
+TESTS = """
+import subprocess, sys
+import pytest
+import shop
+
+PRICE = shop.Price()
+pytestmark = pytest.mark.chaos
+
+def test_net(): assert shop.net()
+def test_gross(): assert shop.gross()
+def test_fee(): assert shop.fee()
+def test_fee_again(): assert shop.fee()
+def test_setter(): shop.cheaper(PRICE)
+def test_child(): subprocess.run([sys.executable, "-c", "import shop; shop.gross()"], check=True)
+"""
+FILES = {
+    "rates.py": RATES,
+    "shop.py": SHOP,
+    "pytest.ini": "[pytest]\nmarkers = chaos\npythonpath = .",
+    ".gitignore": "build\n__pycache__\n",
+    "tests/conftest.py": "import rates\n",
+    "tests/test_shop.py": TESTS,
+}
+EVERY = "net gross fee fee_again setter child"
+
+
+@pytest.fixture(scope="module")
+def recorded(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("shop")
+    for name, text in FILES.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(text)
+    subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
+    done = changed(folder, "-p", "tests.changed.plugin", "--untraced", module="pytest")
+    assert "6 passed" in done.stdout, done.stdout + done.stderr
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "new", "tests"),
+    [
+        ("rates.py", "Rates.", "Other words.", ""),
+        ("rates.py", "2 * self.net", "3 * self.net", ""),
+        ("rates.py", "FEE = 7", "import math\n_NEW = 1\nFEE = 7", ""),
+        ("rates.py", "    def doubled", "    def _new(self):\n        pass\n\n    def doubled", ""),
+        ("rates.py", "19", "20", "gross child"),
+        ("rates.py", "FEE = 7", "FEE = 8", "fee fee_again"),
+        ("rates.py", "FEE = 7", "", "fee fee_again"),
+        ("rates.py", "int = 100", "int = 101", "net setter"),
+        ("rates.py", "value // 100", "value // 10", "setter"),
+        ("shop.py", "lambda: CHARGE", "lambda: 0", "fee fee_again"),
+        ("shop.py", "FEE as", "VAT as", "fee fee_again"),
+        ("shop.py", "def net()", "def net(more=1)", "net"),
+        ("tests/test_shop.py", "shop.net()", "shop.net() > 1", "net"),
+        ("rates.py", "return 1", "return 2", EVERY),
+        ("rates.py", "FEE = 7", "FEE = 7\nprint()", EVERY),
+        ("rates.py", "FEE = 7", "FEE = 7\nENTRY_POINT = 1", EVERY),
+        ("rates.py", "FEE = 7", "FEE = (", EVERY),
+        ("tests/conftest.py", "import rates", "import rates\n@fixture(autouse=True)\ndef _new(): pass", EVERY),
+    ],
+)
+def test_an_edit_affects_the_tests_that_reach_it(recorded, tmp_path, file, old, new, tests):
+    shop = shutil.copytree(recorded, tmp_path / "shop")
+    (shop / file).write_text(FILES[file].replace(old, new, 1))
+    with closing(Records(shop)) as records:
+        affected = {test.name.partition("::test_")[2] for test in plan.affected(records, Changes(records))}
+    if calls.ARE_OBSERVABLE:
+        assert affected == set(tests.split())
+    else:  # whole modules count
+        assert affected >= set(tests.split())
+        assert affected != set()
