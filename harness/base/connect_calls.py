@@ -23,6 +23,7 @@ from pathlib import Path
 UNREADABLE = "an address that onceproof may not read"
 # The AUDIT_ARCH of each machine, and its numbers of seccomp(2), connect(2) and bind(2).
 _MACHINES = {"x86_64": (0xC000003E, 317, 42, 49), "aarch64": (0xC00000B7, 277, 203, 200)}
+_PIDFD_OPEN = 434  # conda-forge's Python is built without os.pidfd_open
 _PIDFD_GETFD = 438
 _PR_SET_NO_NEW_PRIVS = 38
 _SET_MODE_FILTER = 1
@@ -191,7 +192,7 @@ def _process_of(thread: int) -> int:
 
 
 def _copy_descriptor(process: int, descriptor: int) -> int:
-    handle = os.pidfd_open(process)
+    handle = _checked(_libc.syscall(_PIDFD_OPEN, process, 0))
     try:
         return _checked(_libc.syscall(_PIDFD_GETFD, handle, descriptor, 0))
     finally:

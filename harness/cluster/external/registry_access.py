@@ -6,6 +6,7 @@ Kafka's own classes read the file, its `${file:…}` variables, its JAAS configu
 """
 
 import base64
+import ctypes
 import os
 import ssl
 import textwrap
@@ -20,6 +21,7 @@ from onceproof.harness.cluster.external import access, client_properties
 from onceproof.harness.codecs import registry_http
 from onceproof.harness.codecs.registry_http import Registry, TokenIssuer
 
+_CLOSE_ON_EXEC = 1
 _PREFIX = "schema.registry."
 _BASIC, _BEARER = "basic.auth.credentials.source", "bearer.auth.credentials.source"
 _CLOUD_HEADERS = {"logical.cluster": "target-sr-cluster", "identity.pool.id": "Confluent-Identity-Pool-Id"}
@@ -156,10 +158,18 @@ def _load_key(context: ssl.SSLContext, store: Any, password: str | None) -> None
     key = store.getKey(alias, jpype.JString(password).toCharArray() if password else None)
     chain = "".join(_pem("CERTIFICATE", each) for each in store.getCertificateChain(alias))
     # Python reads a key only from a path. This one is in memory, so the key reaches no disk.
-    with os.fdopen(os.memfd_create("key"), "w") as memory:
+    with os.fdopen(_file_in_memory(), "w") as memory:
         memory.write(_pem("PRIVATE KEY", key) + chain)
         memory.flush()
         context.load_cert_chain(f"/proc/self/fd/{memory.fileno()}")
+
+
+def _file_in_memory() -> int:
+    """Return the descriptor of a new file. conda-forge's Python is built without os.memfd_create."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"key", _CLOSE_ON_EXEC)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
 
 
 def _pem(label: str, item: Any) -> str:
