@@ -128,8 +128,10 @@ def test_a_client_without_generation_is_found_by_a_lint_and_by_a_zombie(
 ) -> None:
     folder = paths.applications_dir() / "aiokafka"
     monkeypatch.chdir(folder)
-    verdict, classes, lints = found(chaos.run(scenario.load(folder / "zombie.toml")))
-    assert (verdict, classes) == ("invalid", {"duplicate", "zombie-write"})
+    results = chaos.run(scenario.load(folder / "zombie.toml"))
+    verdict, classes, lints = found(results)
+    assert (verdict, classes - {"duplicate"}) == ("invalid", {"zombie-write"})
+    assert all(finding.surplus for finding in results.findings)
     assert "no-generation" in lints
 
 

@@ -32,6 +32,18 @@ def fence_ignored(run: RunData) -> Expected:
 
 
 @mutant(ZOMBIE)
+def zombie_is_first_in_one_partition(run: RunData) -> Expected:
+    """The same, but in one partition the successor committed only after the zombie."""
+    early, *late = zombie_commits(run)
+    first, _ = given_up(run)["sources"][str(early["partition"])]
+    _show(run)
+    successor = next(each for each in turns(run, early["partition"]) if each["position"] > first)
+    early["offset"] = successor["offset"] - 1
+    assert late
+    return {"zombie-write": {("input", each["partition"], each["position"]) for each in late}}
+
+
+@mutant(ZOMBIE)
 def fence_ignored_by_the_coordinator_of_the_group(run: RunData) -> Expected:
     """The zombie's transaction was aborted, and its positions were committed all the same, after its successor's."""
     return {"zombie-write": {("input", each["partition"], each["position"]) for each in zombie_commits(run)}}

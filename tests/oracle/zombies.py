@@ -21,6 +21,8 @@ class Zombies:
         for stage in stages:
             for partition in sorted({each.partition for each in stage.commits}):
                 self._offsets(stage, partition, old)
+        named = {owner for owner in self._owners if owner[0] is not None}
+        case.late.update((each.log, each.at) for stage in stages for each in stage.commits if each.owner in named)
         case.explain((row for row in case.run.outputs if owner_of(row) in self._owners), "zombie-write")
 
     def _by_epoch(self) -> None:

@@ -179,7 +179,7 @@ def _apart_by_metadata(tables: Tables) -> list[Finding]:
 def _unexplained(tables: Tables, commits: DataFrame) -> DataFrame:
     """Return the commits that no other finding names: theirs are not the transactions that outputs should be in."""
     unprotected = unprotected_writes.offsets(tables) if COORDINATOR_LOG.met(tables) else None
-    for found in (unprotected, zombie_writes.late_offsets(tables), _alone(tables)):
+    for found in (unprotected, zombie_writes.all_offsets(tables), _alone(tables)):
         if found is not None:
             commits = commits.join(found.select("log", "offset"), ["log", "offset"], "left_anti")
     torn = visibility.torn(tables)
@@ -295,7 +295,7 @@ def _back(tables: Tables) -> list[Finding]:
 
 def _but_zombies(tables: Tables, wrong: DataFrame) -> DataFrame:
     """Return the committed offsets in `wrong` that no zombie committed."""
-    late = zombie_writes.late_offsets(tables)
+    late = zombie_writes.all_offsets(tables)
     return wrong if late is None else wrong.join(late, ["log", "offset"], "left_anti")
 
 

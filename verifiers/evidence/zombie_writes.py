@@ -49,6 +49,19 @@ def late_offsets(tables: Tables) -> DataFrame | None:
     return tables.gathered(reduce(DataFrame.unionByName, found).distinct()) if found else None
 
 
+@cached
+def all_offsets(tables: Tables) -> DataFrame | None:
+    """Return the places (log, offset) of all offsets that the transactions of `late_offsets` committed, or None.
+
+    In some of a zombie's partitions, its successor may commit only after it.
+    """
+    late = late_offsets(tables)
+    if late is None:
+        return None
+    beside = tables.all_commits.join(late.select(*TRANSACTION).distinct(), TRANSACTION, "left_semi")
+    return tables.gathered(late.select("log", "offset").union(beside.select("log", "offset")).distinct())
+
+
 def _by_epoch_of_offsets(tables: Tables) -> DataFrame | None:
     """Return visible commits that follow a higher epoch of their producer id in the group's log; None without any."""
     markers = tables.leader_batches(tables.snapshot.of_internal(OFFSETS)).where("control IS NOT NULL")  # speed
