@@ -179,7 +179,8 @@ def main():
     name += "-no-skips" * options.no_skips
     if options.release:
         return run(chosen, options.release / name, options.minutes, due=parts)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for ending in (signal.SIGTERM, signal.SIGINT):  # a shell's background job ignores SIGINT, and so would its sessions
+        signal.signal(ending, signal.default_int_handler)
     sessions = Sessions(seed=options.seed, no_skips=options.no_skips, record=options.record)
     return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, sessions=sessions)
 
