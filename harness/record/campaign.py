@@ -157,7 +157,7 @@ class Outcome(documents.Model):
     - `status`: `passed`, `failed`, `undecided` (its run is `unknown`), `not-reached` (its fault did not take effect),
       `skipped`, or `open` (no run has decided it yet).
     - `headline`: the result of the case in one line.
-    - `verdict_line`: what is shown in its place, if only some outputs have a weaker guarantee.
+    - `verdict_line`: what is shown in its place, if outputs have a weaker guarantee.
     - `skipped_by`: what caused the case to be skipped, if that is known.
     - `verdict`: the verdict of the case's run. It is empty if the case was not run.
     - `proof`: what that verdict relies on: Kafka's internal topics too (`full`), or only the `client-protocol`.
@@ -217,7 +217,7 @@ class Outcome(documents.Model):
         fields = {
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
-            "verdict_line": results.verdict_line if results.guarantees else "",
+            "verdict_line": results.verdict_line if results.verdict_line != results.headline else "",
             "verdict": results.verdict,
             "proof": results.proof,
             "found": damage.proved(results.findings) or _first_reason(results.reasons),

@@ -359,8 +359,10 @@ class Results:
 
     @property
     def verdict_line(self) -> str:
-        """The `headline` as it is shown. If only some outputs have a weaker guarantee, it names them."""
-        return self._in_a_line(self._weaker_guarantees()) if self.guarantees else self.headline
+        """The `headline` as it is shown. It calls a weaker guarantee a promise, and names the outputs that have it."""
+        of_all = [] if self.guarantee == "exactly-once" else [self.guarantee]
+        weaker = self._weaker_guarantees() if self.guarantees else of_all
+        return self._in_a_line([f"promised: {', '.join(weaker)}"] if weaker else [])
 
     def _in_a_line(self, weaker_guarantees: Sequence[str]) -> str:
         word: str = self.verdict

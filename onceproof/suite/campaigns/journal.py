@@ -134,6 +134,8 @@ class Journal:
             self.save()
             counted = [each.is_decided for each in self.record.outcomes.values() if each.status != "skipped"]
             self.say(f"{sum(counted)}/{len(counted)}  {outcome.case}: {outcome.result}")
+            if outcome.status in ("passed", "failed") and (did := self.record.does.get(outcome.case)):
+                self.say(f"  {did}")
             for says in () if outcome.shared else outcome.says:  # what a shared run has found was shown at its end
                 self.say(f"  {says}")
 

@@ -130,7 +130,8 @@ class HuntStrategy:
         remove_folders(hunt, self.journal.folder)
         covered = hunt.swept if trials else f"{len(hunt.coverage)} combinations"
         self.journal.say(f"{hunt.seconds / 60:.1f} of {self._minutes:g} min, {covered}")
-        return outcome.model_copy(update=self._outcome(run).model_dump(include={"status", "headline", "found", "says"}))
+        judged_anew = {"status", "headline", "verdict_line", "found", "says"}
+        return outcome.model_copy(update=self._outcome(run).model_dump(include=judged_anew))
 
     def _outcome(self, run: HuntRun) -> Outcome:
         """Return the outcome of a run, which has passed if all that it shows is known."""

@@ -91,7 +91,7 @@ class SoakStrategy:
         line = replace(finished.line, audit=finished.audit or audit_of(finished.run.folder, self._runner.master))
         self.soak.add(line, self.journal.folder)
         audited = _outcome(line)
-        return outcome.model_copy(update={"status": audited.status, "headline": audited.headline})
+        return outcome.model_copy(update={"status": audited.status, "headline": audited.headline, "verdict_line": ""})
 
     def _write(self) -> None:
         self.soak.write(self.journal.folder)
