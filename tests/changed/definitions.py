@@ -9,7 +9,7 @@ import copy
 
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 _IMPORTS = (ast.Import, ast.ImportFrom)
-_REGISTER_NOTHING = frozenset({"cache", "lru_cache", "contextmanager", "dataclass"})
+_REGISTER_NOTHING = frozenset({"cache", "cached", "lru_cache", "contextmanager", "dataclass", "runtime_checkable"})
 
 
 def origins(nodes):
@@ -41,10 +41,14 @@ def references(node, imported):
     return found - {""}
 
 
+def is_for_types(node):
+    return isinstance(node, ast.If) and _dotted(node.test) == "TYPE_CHECKING" and not node.orelse
+
+
 def statements(module):
     """Yield the statements of a module, with those that only a type checker sees."""
     for node in module.body:
-        if isinstance(node, ast.If) and _dotted(node.test) == "TYPE_CHECKING" and not node.orelse:
+        if is_for_types(node):
             yield from node.body
         else:
             yield node

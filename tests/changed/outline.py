@@ -32,7 +32,7 @@ def of(source):
         units[unique] = _unit(function, [function.body[0].lineno, function.end_lineno + 1])
         units[unique]["refers"] = sorted(definitions.references(function, imported))
         function.body = function.body[:1] if ast.get_docstring(function) else []
-    module.body = [each for each in module.body if not definitions.is_helper(each)]
+    module.body = [each for each in module.body if not (definitions.is_helper(each) or definitions.is_for_types(each))]
     units[""] = _unit(module, [0, 0]) | {"defines": defines}
     return units
 

@@ -15,13 +15,14 @@ import pytest
 
 from tests.changed import reach
 from tests.changed.changes import Changes
+from tests.changed.children import UNSEEN
 from tests.changed.records import Records
 from tests.changed.tracing import Tracer, arc
 from tests.changed.tree import ALWAYS, PROGRAMS, example_of, folders_of
 
 _SPARK = "verifiers/spark/session.py"
 _OF_CHAOS = "onceproof/pytest_plugin.py"
-_OUTLIVE_A_TEST = ("harness/cluster/", "verifiers/spark/")  # the first test starts these for all that follow
+_OUTLIVE_A_TEST = ("harness/cluster/", "harness/artifacts/", "verifiers/spark/")  # one test starts these for all
 _FAILURE_MAX = 6_000
 # The variables and options that change what a test does.
 _OF_ALL = ("ONCEPROOF_CASES", "ONCEPROOF_SPARK_SHORTCUTS")
@@ -233,7 +234,8 @@ class Recorder:
             keys |= self._of_earlier_tests
         needs_spark = _asks_for_spark(item) or f"{_SPARK}::session" in keys or _SPARK in ended
         if needs_spark or keys & {PROGRAMS, _SPARK}:
-            keys |= living | {PROGRAMS}
+            keys |= _with_examples(living) | {PROGRAMS}
+        keys |= self._read_unseen(keys)
         if by_module and (earlier := self._records.results.get(name_of(item))):
             keys.update(earlier["uses"])  # its functions still tell how likely a change is to concern it
         named = [self._tree.module(value) for name, value in item.user_properties if name == "subject"]
@@ -251,6 +253,11 @@ class Recorder:
         }
         self._records.results.put(name_of(item), result)
         self._keep_branches(name_of(item), uses)
+
+    def _read_unseen(self, keys):
+        """Return the scripts that have run without reporting, with all that they can import."""
+        scripts = {key.removeprefix(UNSEEN) for key in keys if key.startswith(UNSEEN)}
+        return {file for script in scripts for file in reach.of_script(self._records, script)}
 
     def _loaded_for(self, file):
         """Return the loaded modules that a file of tests or a plugin can have imported."""

@@ -20,3 +20,12 @@ def reachable(records, files):
         waiting += [package for package in packages if package in tree.digests]
         waiting += records.subjects(file)
     return reached
+
+
+def of_script(records, script):
+    """Return a script and all that it imports, also from its own folder. Running it imports no package around it."""
+    tree = records.tree
+    folder = folders_of(script)[-1]
+    units = records.units(tree.digests[script]).values()
+    beside = {f"{folder}{name.partition('.')[0]}.py" for unit in units for name in unit["imports"]}
+    return {script} | reachable(records, {*records.subjects(script)[1:], *beside})

@@ -46,7 +46,9 @@ class Referrers:
         return keys
 
     def _is_found_by_name(self, definition):
-        """A public name that no other module refers to may be an entry point, such as a fault's `FAULT`."""
+        """An entry point is, and so may be any public name that no other module refers to, such as `MISTAKES`."""
+        if definition in self._tree.entry_points:
+            return True
         path, name = definition
         if name.startswith("_") or PurePath(path).name.startswith("test_"):
             return False

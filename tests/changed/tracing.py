@@ -18,6 +18,7 @@ from pathlib import Path
 from coverage import Coverage
 
 from tests.changed import calls
+from tests.changed.child.sitecustomize import started
 from tests.changed.children import Children
 
 _READS = frozenset({"open", "os.scandir", "os.listdir"})
@@ -127,7 +128,8 @@ class Tracer:
             if not is_import and isinstance(arguments[0], str | os.PathLike):
                 self._note_file(arguments[0])
         elif event == "subprocess.Popen":
-            self._read |= self.children.unobserved(arguments[1], arguments[3])
+            with suppress(OSError):  # the working folder is gone
+                self._read |= self.children.unobserved(*started(arguments))
 
     def _note_file(self, named):
         with suppress(OSError, ValueError):

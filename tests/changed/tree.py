@@ -2,6 +2,8 @@
 
 import os
 import subprocess
+import tomllib
+from functools import cached_property
 from pathlib import Path
 
 from tests.changed import outline
@@ -21,7 +23,7 @@ GROUPS = {
     PROGRAMS: lambda path: not example_of(path) and (not path.endswith(_READ_BY_PYTHON) or path.startswith("compose/")),
     # For a child process whose command names the folder of the examples.
     EXAMPLES: lambda path: path.startswith("applications/"),
-    # For a child process that has an environment of its own, and so cannot report what it reads.
+    # For a child process that runs onceproof in an environment of its own, and so cannot report what it reads.
     SOURCE: lambda path: not path.endswith(".md") and not Path(path).name.startswith("test_"),
     # For a child process that reads the whole checkout.
     EVERYTHING: lambda path: True,
@@ -38,6 +40,14 @@ class Tree:
         self.folders = {key for path in self.digests for key in folders_of(path)}
         self._keys = {}
         self._modules = {}
+
+    @cached_property
+    def entry_points(self):
+        """The file and the name of each definition that pyproject.toml registers."""
+        file = self.root / "pyproject.toml"
+        project = tomllib.loads(file.read_text()).get("project", {}) if file.exists() else {}
+        targets = (target for group in project.get("entry-points", {}).values() for target in group.values())
+        return {(self.module(module), name) for module, _, name in (target.partition(":") for target in targets)}
 
     def key(self, absolute):
         """Return the key of a file or folder, or None if it is not a part of the checkout."""

@@ -39,7 +39,10 @@ class Price:
         self.net = value // 100
 '''
 SHOP = """
+from typing import TYPE_CHECKING
 import rates
+if TYPE_CHECKING:
+    import typed
 from rates import FEE as CHARGE, FIRST, Price
 
 def net():
@@ -68,27 +71,34 @@ def test_fee(): assert shop.fee()
 def test_fee_again(): assert shop.fee()
 def test_setter(): shop.cheaper(PRICE)
 def test_child(): subprocess.run([sys.executable, "-c", "import shop; shop.gross()"], check=True)
+def test_grandchild():
+    isolated = "import subprocess as s, sys; s.run([sys.executable, '-I', '../../tool.py'], cwd='applic' + 'ations/a')"
+    subprocess.run([sys.executable, "-c", isolated], check=True)
 """
 FILES = {
     "rates.py": RATES,
     "shop.py": SHOP,
+    "tool.py": "def unused():\n    return 1\n",
+    "applications/a/main.go": "",
+    "typed.py": "",
+    "pyproject.toml": "[project.entry-points.fees]\nfirst = 'rates:FIRST'",
     "pytest.ini": "[pytest]\nmarkers = chaos\npythonpath = .",
     ".gitignore": "build\n__pycache__\n",
     "tests/conftest.py": "import rates\n",
     "tests/test_shop.py": TESTS,
 }
-EVERY = "net gross fee fee_again setter child"
+EVERY = "net gross fee fee_again setter child grandchild"
 
 
 @pytest.fixture(scope="module")
 def recorded(tmp_path_factory):
     folder = tmp_path_factory.mktemp("shop")
     for name, text in FILES.items():
-        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
     done = changed(folder, "-p", "tests.changed.plugin", "--untraced", module="pytest")
-    assert "6 passed" in done.stdout, done.stdout + done.stderr
+    assert "7 passed" in done.stdout, done.stdout + done.stderr
     return folder
 
 
@@ -108,6 +118,10 @@ def recorded(tmp_path_factory):
         ("shop.py", "FEE as", "VAT as", "fee fee_again"),
         ("shop.py", "def net()", "def net(more=1)", "net"),
         ("tests/test_shop.py", "shop.net()", "shop.net() > 1", "net"),
+        ("tool.py", "return 1", "return 2", "grandchild"),
+        ("applications/a/main.go", "", "package main", "grandchild"),
+        ("typed.py", "", "print()", ""),
+        ("rates.py", "FIRST = _start()", "FIRST = 2", EVERY),
         ("rates.py", "return 1", "return 2", EVERY),
         ("rates.py", "FEE = 7", "FEE = 7\nprint()", EVERY),
         ("rates.py", "FEE = 7", "FEE = 7\nENTRY_POINT = 1", EVERY),
@@ -124,4 +138,3 @@ def test_an_edit_affects_the_tests_that_reach_it(recorded, tmp_path, file, old, 
         assert affected == set(tests.split())
     else:  # whole modules count
         assert affected >= set(tests.split())
-        assert affected != set()

@@ -1,49 +1,65 @@
-"""Make a child process of a test list the files of the checkout that it reads. Python imports this at its start.
+"""Make a child process of a test list the files of the checkout that it reads, and the processes that it starts.
 
-If it is asked to, and Python can, it lists the functions that it calls in place of the modules that it imports.
-Each line is written at once, because many of these processes are killed.
+Python imports a copy of this at its start, from the folder that `tests.changed.children` has prepared. If it is asked
+to, and Python can, it lists the functions that it calls in place of the modules that it imports. Each line is written
+at once, because many of these processes are killed.
 """
 
+# ruff: noqa: PTH100, PTH110, PTH120, PTH123  tests count the modules that a command imports
 import os
 import sys
 
-_ROOT = os.environ.get("TEST_USES_ROOT", "")
-_FOLDER = os.environ.get("TEST_USES_FOLDER", "")
-_BY_CALL = bool(os.environ.get("TEST_USES_CALLS")) and hasattr(sys, "monitoring")
+_FOLDER = os.path.dirname(__file__)
+_ROOT = os.path.realpath(f"{_FOLDER}/root")
+_BY_CALL = os.path.exists(f"{_FOLDER}/by-call") and hasattr(sys, "monitoring")
 _TOOL = 4  # tests.changed.calls has 3, in a child that runs pytest
 _seen = set()
 
 
+def started(arguments):
+    """Return the words, the working folder and the PYTHONPATH of a process, by the arguments of its audit event."""
+    _, command, folder, environment = arguments
+    python_path = (os.environ if environment is None else environment).get("PYTHONPATH", "")
+    return [os.fsdecode(word) for word in command], os.path.abspath(os.fsdecode(folder or ".")), python_path
+
+
 def _note(event, arguments):
-    if event == "exec" and not _BY_CALL:
-        named = getattr(arguments[0], "co_filename", None)
-    elif event in ("open", "os.scandir", "os.listdir"):
-        caller = sys._getframe().f_back
-        named = None if caller and "importlib" in caller.f_code.co_filename else arguments[0]
-    else:
-        return
-    if isinstance(named, (str, os.PathLike)):
-        _write(named)
-
-
-def _note_call(code, _offset):
-    _write(code.co_filename, f"\t{code.co_qualname}")
-    return sys.monitoring.DISABLE
-
-
-def _write(named, function=""):
     try:
-        path = os.path.abspath(named)  # noqa: PTH100  tests count the modules that a command imports
-        line = path + function
-        if path.startswith(_ROOT) and "site-packages" not in path and line not in _seen:
-            _seen.add(line)
-            with open(f"{_FOLDER}/{os.getpid()}", "ab") as listing:  # noqa: PTH123
-                listing.write(os.fsencode(line) + b"\n")
+        if event == "subprocess.Popen":
+            _write(repr(started(arguments)))
+        elif event == "exec" and not _BY_CALL:
+            _note_file(getattr(arguments[0], "co_filename", None))
+        elif event in ("open", "os.scandir", "os.listdir"):
+            caller = sys._getframe().f_back
+            if not (caller and "importlib" in caller.f_code.co_filename):
+                _note_file(arguments[0])
     except OSError:  # it has outlived its test, or has lost its working folder
         return
 
 
-if _ROOT and _FOLDER:
+def _note_call(code, _offset):
+    try:
+        _note_file(code.co_filename, f"\t{code.co_qualname}")
+    except OSError:
+        return None
+    return sys.monitoring.DISABLE
+
+
+def _note_file(named, function=""):
+    if isinstance(named, (str, os.PathLike)):
+        path = os.path.abspath(named)
+        if path.startswith(_ROOT) and "site-packages" not in path:
+            _write(path + function)
+
+
+def _write(line):
+    if line not in _seen:
+        _seen.add(line)
+        with open(f"{_FOLDER}/listings/{os.getpid()}", "ab") as listing:
+            listing.write(os.fsencode(line) + b"\n")
+
+
+if __name__ == "sitecustomize":
     sys.addaudithook(_note)
     if _BY_CALL:
         sys.monitoring.use_tool_id(_TOOL, "tests.changed")
