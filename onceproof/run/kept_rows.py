@@ -7,8 +7,9 @@
     93      no       none             not kept
 
 If delivered inputs have no rows, as in an outbox that deletes what it has sent, any row keeps its input. A row belongs
-to the input whose id it has, also inside JSON. A state is the value of a field, or whether it is NULL. A field that
-copies a field of the inputs is no state, and neither is one in which delivered inputs have many values.
+to the input whose id it has, also inside JSON, where each member of an array counts as a row. A state is the value of
+a field, or whether it is NULL. A field that copies a field of the inputs is no state, and neither is one in which
+delivered inputs have many values.
 
 Some delivered inputs may be in the waiting state too, since a relay can be killed before it marks what it has sent.
 """
@@ -18,9 +19,10 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 Fields = Mapping[str, str]  # the values that are not NULL, by their paths
+_Path = tuple[str | int, ...]  # the names of fields, and the indexes in arrays
 _USUAL_SHARE = 1 / 3  # of the delivered inputs, which makes a state a usual one
 _COVERED_SHARE = 3 / 4  # of the delivered inputs, which the usual states must have together
 _DEPTH_MAX = 8
@@ -44,20 +46,25 @@ class Kept:
     evidence: str
 
 
+class _Part(NamedTuple):
+    """A row, or a member of an array in it. An id is sought among its `own` fields, which are in no further array."""
+
+    own: Fields
+    state: Fields
+
+
 _Owned = Sequence[tuple[DueInput, Fields]]
 
 
 def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInput]) -> list[Kept]:
     """Return the undelivered inputs that these rows keep, each with one piece of evidence."""
-    flat_rows = [dict(_flatten(row)) for row in rows]
+    parts = [part for row in rows for part in _parts(row)]
     by_id: dict[str, list[DueInput]] = defaultdict(list)
     for due in inputs:
         by_id[due.id].append(due)
     candidates: list[Kept] = []
-    for path in _id_paths(flat_rows, by_id):
-        owned = [(due, row) for row in flat_rows if path in row for due in by_id.get(row[path], ())]
-        if all(due.is_delivered for due, _ in owned):  # speed: each member of a long JSON array has a path
-            continue
+    for path in _id_paths([part.own for part in parts], by_id):
+        owned = [(due, part.state) for part in parts if path in part.own for due in by_id.get(part.own[path], ())]
         candidates.append(_by_presence(table, owned, inputs))
         if any(due.is_delivered for due, _ in owned):  # speed: without these, no state is a usual one
             candidates += _by_state(table, owned)
@@ -68,6 +75,20 @@ def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInpu
             found.append(Kept(numbers=further, evidence=kept.evidence))
             explained |= further
     return found
+
+
+def _parts(row: Mapping[str, Any]) -> Iterator[_Part]:
+    """Yield a row and the members of its arrays. All members of an array have the same paths."""
+    leaves = list(_leaves(row))
+    own_fields: dict[_Path, dict[str, str]] = defaultdict(dict)
+    for path, value in leaves:
+        indexes = [place for place, step in enumerate(path) if isinstance(step, int)]
+        member = path[: indexes[-1] + 1] if indexes else ()
+        own_fields[member][".".join("*" if isinstance(step, int) else step for step in path)] = value
+    of_row = own_fields.pop((), {})
+    yield _Part(own=of_row, state={_dotted(path): value for path, value in leaves})
+    for own in own_fields.values():
+        yield _Part(own=own, state=of_row | own)
 
 
 def _id_paths(rows: Sequence[Fields], by_id: Mapping[str, object]) -> list[str]:
@@ -125,16 +146,24 @@ def _copies_input(path: str, owned: _Owned) -> bool:
     return True
 
 
-def _flatten(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
+def _flatten(value: Any) -> Iterator[tuple[str, str]]:
+    return ((_dotted(path), leaf) for path, leaf in _leaves(value))
+
+
+def _dotted(path: _Path) -> str:
+    return ".".join(map(str, path))
+
+
+def _leaves(value: Any, path: _Path = ()) -> Iterator[tuple[_Path, str]]:
     value = _decode(value)
     if isinstance(value, Mapping | list):
-        members = value.items() if isinstance(value, Mapping) else enumerate(value)
-        for name, member in members if len(path) < _DEPTH_MAX else ():
-            yield from _flatten(member, (*path, str(name)))
+        members = zip(map(str, value), value.values(), strict=True) if isinstance(value, Mapping) else enumerate(value)
+        for step, member in members if len(path) < _DEPTH_MAX else ():
+            yield from _leaves(member, (*path, step))
     elif isinstance(value, bool):  # SQLite stores it as a number
-        yield ".".join(path), str(int(value))
+        yield path, str(int(value))
     elif value is not None:
-        yield ".".join(path), str(value)
+        yield path, str(value)
 
 
 def _decode(value: Any) -> Any:

@@ -60,12 +60,22 @@ def test_a_waiting_row_excuses_only_its_own_input():
     assert kept(lambda number, _: {"a": number, "b": number != 25}) == {25}
 
 
-def test_a_long_array_of_delivered_ids_is_not_examined_member_by_member(monkeypatch):
-    inputs = [kept_rows.DueInput(number=n, id=f"o{n}", content={}, is_delivered=n < 990) for n in range(1_000)]
-    snapshot = {"state": json.dumps([due.id for due in inputs if due.is_delivered])}
-    for name in ("_by_presence", "_by_state"):
-        monkeypatch.setattr(kept_rows, name, lambda *_: pytest.fail("this takes as long as there are inputs"))
-    assert kept_rows.find("snapshots", [snapshot], inputs) == []
+@pytest.mark.parametrize(
+    ("member_of", "is_kept"),
+    [
+        (lambda due: due.id, False),
+        (lambda due: due.id if due.is_delivered else None, False),
+        (lambda due: {"id": due.id, "sent": True}, False),
+        (lambda due: None if due.is_delivered else due.id, True),
+        (lambda due: {"id": due.id, "sent": due.is_delivered}, True),
+    ],
+    ids=["all seen", "delivered ones", "all marked", "waiting ones", "waiting ones unmarked"],
+)
+def test_the_members_of_a_long_array_count_as_rows(member_of, is_kept):
+    inputs = [kept_rows.DueInput(number=n, id=f"o{n}", content={}, is_delivered=n not in MISSING) for n in range(5_000)]
+    snapshot = {"state": json.dumps(list(map(member_of, inputs)))}
+    found = kept_rows.find("snapshots", [snapshot], inputs)
+    assert [each.numbers for each in found] == [MISSING] * is_kept
 
 
 def test_a_relay_that_has_not_begun_keeps_all():
