@@ -1,9 +1,11 @@
 """Causes that follow from the samples of damaged episodes under load, and from the commits around them."""
 
+from dataclasses import replace
+
 import pytest
 
 from onceproof.harness.record.events import FaultHealed, FaultTarget
-from onceproof.harness.record.results import Finding
+from onceproof.harness.record.results import Finding, InputRange
 from tests.unit.recorded_requests import RecordedRequests
 
 
@@ -67,3 +69,22 @@ def test_amounts_that_name_no_input_need_a_restart(tmp_path, happened, name):
     run.fetch(10)
     assert cause_of(run, tmp_path / "restart", {"happened": happened}).name == name
     assert cause_of(run, tmp_path / "of a model", {"happened": happened, "numbers": [12]}) is None
+
+
+@pytest.mark.parametrize(("written", "is_lost_state"), [(60, True), (20, False)])
+def test_inputs_that_have_their_outputs_were_not_dropped(tmp_path, written, is_lost_state):
+    """The totals lack inputs 20 to 59, after which the process was killed."""
+    run = RecordedRequests()
+    for first in range(0, written, 10):
+        run.fetch(first)
+        run.transaction(range(first, first + 10), offset=first + 10)
+        run.wait(1)
+    run.end(0)
+    run.start(0)
+    run.fetch(60)
+    run.transaction(range(60, 70), offset=70)
+    dropped = InputRange(happened="dropped", topic="input", partition=0, first=20, last=59, inputs=40, fault="")
+    finding = wrong_rows({"input": place(20), "happened": "dropped", "numbers": [20]})
+    finding = replace(finding, inputs=40, reproduced=1, ranges=[dropped])
+    cause = run.attribution(tmp_path).of_finding(finding).cause
+    assert cause.name == ("state-lost" if is_lost_state else "inputs-dropped")

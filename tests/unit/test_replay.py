@@ -122,6 +122,13 @@ def test_a_dropped_range_whose_beginning_leaves_no_trace_is_no_overwrite(run, ju
     assert found.reproduced >= found.count - 1
 
 
+def test_a_few_right_keys_amid_overwritten_ones_make_no_ranges(run, judged):
+    lasts = last_of_each_key(loads.inputs(run, 0))
+    overwritten = [each for place, each in enumerate(lasts) if place % 6 != 3]
+    found = judged("last values", without(loads.inputs(run), overwritten))
+    assert {each.happened for each in found.ranges} == {"overwritten"}
+
+
 def test_older_values_that_won_are_no_dropped_range(run, judged):
     overwritten = last_of_each_key(loads.inputs(run, 0))[::2]  # between each two is an input that has stayed
     found = judged("last values", without(loads.inputs(run), overwritten))

@@ -31,7 +31,7 @@ _SINGLES_MAX = 200_000  # choices of one input in one question
 _PROBED_KEYS = 16
 _SEARCHES_MAX = 3
 _TOTAL = re.compile(r"\b(sum|count|avg)\s*\(", re.IGNORECASE)
-_KEYS_OF_A_RANGE = 4  # with so many in a row on average, they are no coincidence
+_BELOW_CHANCE = 4  # ranges that are this many times fewer than by chance are no coincidence
 _BROKEN_SHARE = 0.1  # the ends of a range are not exact where inputs leave no trace
 
 
@@ -200,7 +200,9 @@ class _Search:
         of_partitions = [lost[each] for each in by_value(self.places.partition[lost])]
         applied = [*self._last_of_right_keys(lost), *(it for key, it in stayed.items() if key in state.present)]
         runs = [each for some in of_partitions for each in self._between(some, np.array(applied, dtype=np.int64))]
-        most = max(1.5 * len(stretches.of_faults(self.facts)) * len(of_partitions), len(later) / _KEYS_OF_A_RANGE)
+        amid = sum(lost[0] < each < lost[-1] for each in applied)
+        by_chance = len(later) * amid / (len(later) + amid)  # so many ranges have inputs in a random order
+        most = max(1.5 * max(len(stretches.of_faults(self.facts)), 1) * len(of_partitions), by_chance / _BELOW_CHANCE)
         return lost, runs if len(runs) <= most else []
 
     def _last_of_right_keys(self, lost: Choice) -> list[int]:

@@ -3,6 +3,9 @@
 from collections.abc import Collection, Sequence
 from functools import partial
 
+import pyarrow.compute as pc
+
+from onceproof.harness.record import provenance
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.results import Happened, InputRange
 from onceproof.verifiers.causes import episode_evidence
@@ -61,6 +64,31 @@ def _forgotten(run: Run, finding: Finding) -> Episode | None:
     return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
 
 
+def _behind_a_snapshot(run: Run, finding: Finding) -> Episode | None:
+    """Inputs that have their outputs, and are missing from the state after a restart, came after its last snapshot."""
+    ranges = main_ranges(finding)
+    if not ranges or ranges[0].happened != "dropped" or (start := _start_at(run, ranges)) is None:
+        return None
+    name = run.facts.role(finding.samples[0]["topic"])
+    if not all(_has_outputs(run, name, each) for each in ranges):
+        return None
+    text = "State was restored from an older snapshot: inputs that have their outputs are missing from later totals."
+    return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
+
+
+def _has_outputs(run: Run, sink: str, inputs: InputRange) -> bool:
+    index = run.facts.input_index(inputs.topic, inputs.partition)
+    assert index is not None
+    first = provenance.packed_place(index, inputs.first)
+    last = provenance.packed_place(index, inputs.last)
+    inside = (pc.field("topic") == sink) & (pc.field("input") >= first) & (pc.field("input") <= last)
+    return len(run.log.outputs.filter(inside)["input"].unique()) >= inputs.inputs
+
+
+def _lost_state(run: Run, finding: Finding) -> Episode | None:
+    return _forgotten(run, finding) or _behind_a_snapshot(run, finding)
+
+
 def _lost_in_ranges(run: Run, finding: Finding) -> Episode | None:
     return _episode(run, finding, happened=["forgotten"]) or episode_evidence.state_lost_at_restart(run, finding)
 
@@ -76,7 +104,7 @@ MISTAKES = (
         advice="Save the state together with the position, and restore both before the first input is read.",
         explains=("wrong-aggregate", "lost", "duplicate", "phantom", "corrupted"),
         precedence=450,
-        finding=_forgotten,
+        finding=_lost_state,
         otherwise=_lost_in_ranges,
     ),
     Mistake(
