@@ -18,7 +18,7 @@ from pathlib import Path
 from coverage import Coverage
 
 from tests.changed import calls
-from tests.changed.child.sitecustomize import started
+from tests.changed.child.sitecustomize import is_incidental, started
 from tests.changed.children import Children
 
 _READS = frozenset({"open", "os.scandir", "os.listdir"})
@@ -123,9 +123,7 @@ class Tracer:
 
     def _audit(self, event, arguments):
         if event in _READS:
-            caller = sys._getframe().f_back
-            is_import = caller and "importlib" in caller.f_code.co_filename
-            if not is_import and isinstance(arguments[0], str | os.PathLike):
+            if isinstance(arguments[0], str | os.PathLike) and not is_incidental(sys._getframe().f_back):
                 self._note_file(arguments[0])
         elif event == "subprocess.Popen":
             with suppress(OSError):  # the working folder is gone

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+import sys
 from contextlib import closing
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 from tests.changed import calls, plan
 from tests.changed.changes import Changes
 from tests.changed.records import Records
+from tests.parts import ROOT
 from tests.unit.test_changed import changed
 
 RATES = '''"""Rates."""
@@ -138,3 +140,21 @@ def test_an_edit_affects_the_tests_that_reach_it(recorded, tmp_path, file, old, 
         assert affected == set(tests.split())
     else:  # whole modules count
         assert affected >= set(tests.split())
+
+
+def test_the_digest_of_a_verdict_makes_no_test_depend_on_all_the_source(tmp_path):
+    """Each run takes that digest, and nothing that it finds depends on it."""
+    program = f"""
+import pathlib, subprocess, sys
+from tests.changed.children import Children
+from tests.changed.tree import Tree
+children = Children(Tree(pathlib.Path.cwd()), by_call=False)
+digest = "from onceproof.verifiers import result_cache as c; c.ResultCache(c.Path('{tmp_path}'))"
+subprocess.run([sys.executable, "-c", digest], check=True)
+print(*children.reported()[0])
+children.close()
+"""
+    used = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split()
+    assert "verifiers/result_cache.py" in used
+    assert "verifiers/checks/zombies.py" not in used
+    assert "verifiers/checks/" not in used

@@ -23,16 +23,23 @@ def started(arguments):
     return [os.fsdecode(word) for word in command], os.path.abspath(os.fsdecode(folder or ".")), python_path
 
 
+def is_incidental(caller):
+    """Return whether a frame reads a file only to import it, or for the digest by which a verdict is resumed."""
+    if caller and "importlib" in caller.f_code.co_filename:
+        return True
+    while caller and "pathlib" in caller.f_code.co_filename:
+        caller = caller.f_back
+    return bool(caller) and caller.f_code.co_name == "_key" and caller.f_code.co_filename.endswith("/result_cache.py")
+
+
 def _note(event, arguments):
     try:
         if event == "subprocess.Popen":
             _write(repr(started(arguments)))
         elif event == "exec" and not _BY_CALL:
             _note_file(getattr(arguments[0], "co_filename", None))
-        elif event in ("open", "os.scandir", "os.listdir"):
-            caller = sys._getframe().f_back
-            if not (caller and "importlib" in caller.f_code.co_filename):
-                _note_file(arguments[0])
+        elif event in ("open", "os.scandir", "os.listdir") and not is_incidental(sys._getframe().f_back):
+            _note_file(arguments[0])
     except OSError:  # it has outlived its test, or has lost its working folder
         return
 
