@@ -1,11 +1,14 @@
 """Wait until the group of a paused instance of an application has given it up."""
 
+from contextlib import suppress
+
 from onceproof.harness.base.waits import awaiting
 from onceproof.harness.context.fault import DeadlineError, FaultContext, until_none
 from onceproof.harness.context.recovery import remove_members
 from onceproof.harness.record.events import Outcome
 
 _MARGIN_S = 2.0  # for the coordinator's timer, and the last heartbeat that was on its way
+_EACH_PARTITION_S = 5.0  # a successor works through the backlog of one partition after the other
 
 
 def await_takeover(
@@ -50,6 +53,25 @@ def await_takeover(
 
     what = f"a successor of worker-{worker} to commit"
     since = len(context.history)
-    return context.wait(
-        what, Outcome, succeeds, deadline_s=context.patient(deadline_s, paused=True), since=since
-    ).source
+    first = context.wait(what, Outcome, succeeds, deadline_s=context.patient(deadline_s, paused=True), since=since)
+    if first.sources:
+        _await_each_partition(context, worker, indexes, since)
+    return first.source
+
+
+def _await_each_partition(context: FaultContext, worker: int, lost: set[str], since: int) -> None:
+    """Give the successors time to commit on each lost partition, since the paused instance may hold inputs of any.
+
+    A partition without inputs gets no commit, so the end of this wait is no error.
+    """
+    stage_of = context.names.pipeline.stage_of
+    waiting = set(lost)
+
+    def is_last(event: Outcome) -> bool:
+        if event.type == "ok" and event.worker != worker and stage_of(event.worker) == stage_of(worker):
+            waiting.difference_update(event.sources)
+        return not waiting
+
+    with suppress(DeadlineError):
+        what = f"a commit on each partition that worker-{worker} had"
+        context.wait(what, Outcome, is_last, deadline_s=_EACH_PARTITION_S, since=since)
