@@ -68,9 +68,9 @@ class DisturbRequests:
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a plan for each mode."""
         suits = observed.pipeline.takes_requests
-        does = "Some callers closed their connections before the response."
+        does = "onceproof closed the connections of some HTTP requests before their response."
         yield plan("hang-up", _ORDER, {"mode": "hang-up", "at_s": 3}, suits=suits, does=does)
-        does = "Some requests were sent twice."
+        does = "onceproof sent some HTTP requests twice on purpose, as a caller that retries does."
         yield plan(
             "repeat-requests",
             _ORDER,

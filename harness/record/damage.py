@@ -80,7 +80,11 @@ def _extent(cls: str, findings: Sequence[Finding]) -> str:
         return f"{inputs.text('input|inputs lacks|lack')} an output"
     if inputs.least and all(finding.repeated for finding in findings):
         return f"{inputs.text('input|inputs was|were')} written more than once"
-    return f"{cls} × {sum(finding.size for finding in findings):,}{_from(inputs)}"
+    size = sum(finding.size for finding in findings)
+    if cls == "wrong-aggregate":
+        because = f", because of {inputs.text('input')}" if inputs.least else ""
+        return Count(least=size, is_exact=True).text("result|results is|are wrong") + because
+    return f"{cls} × {size:,}{_from(inputs)}"
 
 
 def _extent_in_episodes(cls: str, findings: Sequence[Finding], inputs: Count) -> str:

@@ -47,4 +47,4 @@ def test_wherever_its_address_is(tmp_path, monkeypatch, command):
         assert (tmp_path / "tried").exists()
         assert received(broker) is None
     assert done.returncode == 2
-    assert f"that port is in OF_FILE; allowed: --dependency NAME=127.0.0.1:{port}" in done.stderr
+    assert f"that port is in the variable OF_FILE; allowed: --dependency NAME=127.0.0.1:{port}" in done.stderr

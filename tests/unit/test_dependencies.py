@@ -99,7 +99,12 @@ def test_a_password_of_a_dependency_is_not_stored(keys):
 
 @pytest.mark.parametrize(
     ("port", "says"),
-    [(6379, "is in CACHE"), (3306, "is in DB_PORT"), (9096, "is in MINE of your shell"), (7, "look in its code")],
+    [
+        (6379, "variable CACHE"),
+        (3306, "variable DB_PORT"),
+        (9096, "variable MINE of your shell"),
+        (7, "look in its code"),
+    ],
 )
 def test_the_setting_with_a_refused_port_is_named(monkeypatch, port, says):
     monkeypatch.setenv("MINE", "a.invalid:9096,b.invalid:9096")

@@ -52,7 +52,7 @@ def test_waivers_and_blind_spots_are_named(spark, tmp_path):
     result = effects.CHECK.judge(tables)
     assert not result.reasons
     assert [limit.line for limit in result.limits] == [
-        "waiver: output.value.meta.host is waived: It varies.",
+        "waiver: output.value.meta.host is not compared; the description gives this reason: It varies.",
         "blind spot: the application changed the table seats (free), which was not compared",
         "blind spot: no column of the model reads output.value.amount, output.value.meta.by, output.value.price.tax, "
         "output.value.total",

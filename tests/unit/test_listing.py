@@ -90,8 +90,8 @@ def test_what_was_meant() -> None:
 
 
 def test_how_far_a_batch_is() -> None:
-    assert _how_far(0, 67, 0.0) == "1 of 67"
-    assert _how_far(2, 67, 120.0) == "3 of 67, about 65 min left"
+    assert _how_far(0, 67, 0.0) == "starting run 1 of 67"
+    assert _how_far(2, 67, 120.0) == "starting run 3 of 67, about 65 min left"
 
 
 def test_help_says_what_the_exit_status_means(capsys: pytest.CaptureFixture[str]) -> None:

@@ -70,7 +70,7 @@ def _judge(tables: Tables) -> Judged:
 def _waivers(tables: Tables) -> Iterator[str]:
     scenario = tables.plan.scenario
     for name, reason in scenario.effects.waive.items():
-        yield f"{name} is waived: {reason}"
+        yield f"{name} is not compared; the description gives this reason: {reason}"
     for name, output in scenario.outputs.items():
         if output.internal:
             yield f"{name} is marked internal, so what it holds is not compared"

@@ -30,8 +30,11 @@ def found_in(texts: Iterable[str]) -> Iterator[tuple[str, int]]:
 def origin(address: str, app: AppSpec) -> str:
     """Return which settings have the port of an address. Their values may hold secrets, and are left out."""
     port = address.rpartition(":")[2]
-    given = {**app.env, "its command": " ".join(app.command)}
-    of_shell = {f"{name} of your shell": value for name, value in os.environ.items() if name not in app.env}
+    given = {f"the variable {name}": value for name, value in app.env.items()}
+    given["its command"] = " ".join(app.command)
+    of_shell = {
+        f"the variable {name} of your shell": value for name, value in os.environ.items() if name not in app.env
+    }
     for settings in (given, of_shell):
         if names := [name for name, value in settings.items() if _has_port(value, port)]:
             return f"that port is in {', '.join(names[:_NAMED_MAX])}"

@@ -38,7 +38,7 @@ def _says(server: str, app: AppSpec, to_declare: str, to_allow_all: str) -> str:
     return (
         f"the program tried to connect to {server}, which is no server of this run, and was refused; "
         f"{addresses.origin(server, app)}; allowed: {to_declare} if it is a test server, {{bootstrap}} or {{database}} "
-        f"in its place, or {to_allow_all}"
+        f"in place of that address if it stands for Kafka or the database, or {to_allow_all}"
     )
 
 

@@ -84,7 +84,10 @@ def problem(
     """Return the key of one of the `faults` that a run could not judge, and why; empty if there is none."""
     does, expected = traits.of(fault), pipeline.expectation
     if does.recreates_topic and app and needs_promise(pipeline, does.topic) and not survives_reset:
-        return f"name: {fault.name}: allowed only with app.survives_reset = true, since Kafka does not promise that"
+        return (
+            f"name: {fault.name}: allowed only with app.survives_reset = true, by which the description promises that "
+            "the application notices a recreated topic; Kafka's clients alone do not"
+        )
     if expected.episodes and does.deletes_records:
         return f"name: {fault.name}: cannot be combined with episodes, which need all of their steps and effects"
     if not (does.adds_partitions or does.recreates_topic) or does.topic not in loaded_topics(pipeline):

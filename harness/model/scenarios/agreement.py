@@ -349,7 +349,10 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     if does.repeats_inputs and not scenario.pipeline.expectation.episodes:
         return f"name: {spec.name}: allowed only if the inputs have `samples`"
     if does.repeats_inputs and not (scenario.app and scenario.app.idempotent):
-        return f"name: {spec.name}: allowed only with app.idempotent = true, since Kafka does not promise that"
+        return (
+            f"name: {spec.name}: allowed only with app.idempotent = true, by which the description promises that an "
+            "input that comes twice takes effect once; Kafka's transactions alone do not give that"
+        )
     pipeline, app = scenario.pipeline, scenario.app is not None
     if problem := spec.unfit(pipeline, app=app) or odd_loads.excluded(spec, pipeline, scenario.load, scenario.inputs):
         return problem

@@ -35,7 +35,7 @@ def decide(rehearsed: Rehearsed, tables: Tables, answers: Answers) -> Iterator[s
     if tried:
         yield f"In a short rehearsal with faults, the effects were right after {' and '.join(tried)}."
     if not (rehearsed.of_trials or rehearsed.stuck or rehearsed.calm):
-        yield f"The rehearsal had no fault, since {rehearsed.why_no_faults}."
+        yield f"init injected no fault when it tried its draft, since {rehearsed.why_no_faults}."
     if rehearsed.stuck:
         yield f"In the rehearsal, the program did not recover from {rehearsed.stuck}. A battery will examine that."
 

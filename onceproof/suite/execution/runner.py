@@ -332,9 +332,9 @@ def told_to_stop(folder: Path) -> bool:
 
 
 def _how_far(number: int, total: int, spent_s: float) -> str:
-    """Return how far a list of jobs is: "3 of 67, about 30 min left"."""
+    """Return how far a list of jobs is: "starting run 3 of 67, about 30 min left"."""
     left = f", about {spent_s / number * (total - number) / 60:.0f} min left" if number else ""
-    return f"{number + 1} of {total}{left}"
+    return f"starting run {number + 1} of {total}{left}"
 
 
 def _link_latest(folder: Path) -> None:
