@@ -17,7 +17,7 @@ from onceproof.harness.model.applications.outputs import OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import history
-from onceproof.harness.record.events import AtPhase, Outcome, Spawned, WentOn
+from onceproof.harness.record.events import Assigned, AtPhase, Invoked, Outcome, Spawned, WentOn
 from onceproof.harness.record.results import Results
 from onceproof.pytest_plugin import Chaos
 from tests.chaos import go_programs
@@ -122,15 +122,25 @@ def test_an_application_that_the_brokers_protect_is_valid(
     assert found(chaos.run(scenario.load(APP.parent / f"{name}.toml"))) == ("valid", set(), [])
 
 
+def commits_before_it_rejoins(folder):
+    """aiokafka does both at once. With its partitions back, the instance is no zombie, and writes plain duplicates."""
+    events = history.read(folder / "history.jsonl")
+    [stop] = events.of(AtPhase)
+    [held] = [each for each in events.of(Invoked, process=stop.process) if each.transaction == stop.transaction]
+    return not any(stop.t < each.t <= held.sent for each in events.of(Assigned, process=stop.process))
+
+
 @pytest.mark.long
 def test_a_client_without_generation_is_found_by_a_lint_and_by_a_zombie(
     chaos: Chaos, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = paths.applications_dir() / "aiokafka"
     monkeypatch.chdir(folder)
-    results = chaos.run(scenario.load(folder / "zombie.toml"))
+    run = chaos.start(scenario.load(folder / "zombie.toml"))
+    results = run.all()
     verdict, classes, lints = found(results)
-    assert (verdict, classes - {"duplicate"}) == ("invalid", {"zombie-write"})
+    expected = {"zombie-write"} if commits_before_it_rejoins(run.folder) else set()
+    assert (verdict, classes - {"duplicate"}) == ("invalid", expected)
     assert all(finding.surplus for finding in results.findings)
     assert "no-generation" in lints
 
