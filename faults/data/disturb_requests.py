@@ -70,7 +70,7 @@ class DisturbRequests:
         suits = observed.pipeline.takes_requests
         does = "onceproof closed the connections of some HTTP requests before their response."
         yield plan("hang-up", _ORDER, {"mode": "hang-up", "at_s": 3}, suits=suits, does=does)
-        does = "onceproof sent some HTTP requests twice on purpose, as a caller that retries does."
+        does = "Some HTTP requests were sent twice on purpose, as by a caller that retries."
         yield plan(
             "repeat-requests",
             _ORDER,
