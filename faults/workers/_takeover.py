@@ -55,23 +55,22 @@ def await_takeover(
     since = len(context.history)
     first = context.wait(what, Outcome, succeeds, deadline_s=context.patient(deadline_s, paused=True), since=since)
     if first.sources:
-        _await_each_partition(context, worker, indexes, since)
+        _await_each_partition(context, indexes, successors=others, since=since)
     return first.source
 
 
-def _await_each_partition(context: FaultContext, worker: int, lost: set[str], since: int) -> None:
+def _await_each_partition(context: FaultContext, lost: set[str], *, successors: set[int], since: int) -> None:
     """Give the successors time to commit on each lost partition, since the paused instance may hold inputs of any.
 
     A partition without inputs gets no commit, so the end of this wait is no error.
     """
-    stage_of = context.names.pipeline.stage_of
     waiting = set(lost)
 
     def is_last(event: Outcome) -> bool:
-        if event.type == "ok" and event.worker != worker and stage_of(event.worker) == stage_of(worker):
+        if event.type == "ok" and event.worker in successors:
             waiting.difference_update(event.sources)
         return not waiting
 
     with suppress(DeadlineError):
-        what = f"a commit on each partition that worker-{worker} had"
+        what = "a commit on each partition that the paused instance had"
         context.wait(what, Outcome, is_last, deadline_s=_EACH_PARTITION_S, since=since)

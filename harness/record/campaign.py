@@ -214,11 +214,10 @@ class Outcome(documents.Model):
         """Return the outcome of a case by the results of its run. What has a cause is told first."""
         every: list[Finding | Reason] = [*results.findings, *results.reasons]
         every.sort(key=lambda each: not each.cause)
-        has_weaker_guarantee = bool(results.guarantees) or results.guarantee != "exactly-once"
         fields = {
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
-            "verdict_line": results.verdict_line if has_weaker_guarantee else "",
+            "verdict_line": results.verdict_line if results.weaker_guarantees else "",
             "verdict": results.verdict,
             "proof": results.proof,
             "found": damage.proved(results.findings) or _first_reason(results.reasons),

@@ -360,8 +360,7 @@ class Results:
     @property
     def verdict_line(self) -> str:
         """The `headline` as it is shown. It calls a weaker guarantee a promise, and names the outputs that have it."""
-        of_all = [] if self.guarantee == "exactly-once" else [self.guarantee]
-        weaker = self._weaker_guarantees() if self.guarantees else of_all
+        weaker = self.weaker_guarantees
         return self._in_a_line([f"promised: {', '.join(weaker)}"] if weaker else [])
 
     def _in_a_line(self, weaker_guarantees: Sequence[str]) -> str:
@@ -382,8 +381,11 @@ class Results:
         said = ", ".join(what for what, applies in rests.items() if applies)
         return about + word + (f" ({said})" if said else "")
 
-    def _weaker_guarantees(self) -> list[str]:
-        """Return each guarantee below exactly-once, with its outputs."""
+    @property
+    def weaker_guarantees(self) -> list[str]:
+        """Each guarantee below exactly-once, with its outputs unless all have it."""
+        if not self.guarantees:
+            return [] if self.guarantee == "exactly-once" else [self.guarantee]
         outputs_of = grouped((guarantee, output) for output, guarantee in self.guarantees.items())
         outputs_of.pop("exactly-once", None)
         weaker = []

@@ -85,15 +85,25 @@ def changed(folder, *options, module="tests.changed"):
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
 
 
-@pytest.fixture(scope="module")
-def recorded(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("shop")
-    for name, text in FILES.items():
+def record(folder, files, *options):
+    """Make a checkout of these files, run its tests, and return what pytest has printed."""
+    for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
-    done = changed(folder, "-p", "tests.changed.plugin", module="pytest")
-    assert "11 passed" in done.stdout, done.stdout + done.stderr
+    done = changed(folder, "-p", "tests.changed.plugin", *options, module="pytest")
+    return done.stdout + done.stderr
+
+
+def affected_in(folder):
+    with closing(Records(folder)) as records:
+        return {test.name.partition("::test_")[2] for test in plan.affected(records, Changes(records))}
+
+
+@pytest.fixture(scope="module")
+def recorded(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("shop")
+    assert "11 passed" in record(folder, FILES)
     return folder
 
 
@@ -125,9 +135,7 @@ def shop(recorded, tmp_path):
 )
 def test_an_edit_affects_the_tests_that_used_it(shop, file, old, new, tests):
     (shop / file).write_text(FILES.get(file, "").replace(old, new, 1))
-    with closing(Records(shop)) as records:
-        affected = {test.name.partition("::test_")[2] for test in plan.affected(records, Changes(records))}
-    assert affected == set(tests.split())
+    assert affected_in(shop) == set(tests.split())
 
 
 def test_a_module_that_is_gone_affects_those_that_imported_it(shop):

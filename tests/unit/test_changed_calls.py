@@ -3,15 +3,12 @@
 import shutil
 import subprocess
 import sys
-from contextlib import closing
 
 import pytest
 
-from tests.changed import calls, plan
-from tests.changed.changes import Changes
-from tests.changed.records import Records
+from tests.changed import calls
 from tests.parts import ROOT
-from tests.unit.test_changed import changed
+from tests.unit.test_changed import affected_in, record
 
 RATES = '''"""Rates."""
 from dataclasses import dataclass
@@ -95,12 +92,7 @@ EVERY = "net gross fee fee_again setter child grandchild"
 @pytest.fixture(scope="module")
 def recorded(tmp_path_factory):
     folder = tmp_path_factory.mktemp("shop")
-    for name, text in FILES.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text)
-    subprocess.run(["git", "init", "-q"], cwd=folder, check=True)
-    done = changed(folder, "-p", "tests.changed.plugin", "--untraced", module="pytest")
-    assert "7 passed" in done.stdout, done.stdout + done.stderr
+    assert "7 passed" in record(folder, FILES, "--untraced")
     return folder
 
 
@@ -134,8 +126,7 @@ def recorded(tmp_path_factory):
 def test_an_edit_affects_the_tests_that_reach_it(recorded, tmp_path, file, old, new, tests):
     shop = shutil.copytree(recorded, tmp_path / "shop")
     (shop / file).write_text(FILES[file].replace(old, new, 1))
-    with closing(Records(shop)) as records:
-        affected = {test.name.partition("::test_")[2] for test in plan.affected(records, Changes(records))}
+    affected = affected_in(shop)
     if calls.ARE_OBSERVABLE:
         assert affected == set(tests.split())
     else:  # whole modules count

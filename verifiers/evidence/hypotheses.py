@@ -200,9 +200,10 @@ class _Search:
         of_partitions = [lost[each] for each in by_value(self.places.partition[lost])]
         applied = [*self._last_of_right_keys(lost), *(it for key, it in stayed.items() if key in state.present)]
         runs = [each for some in of_partitions for each in self._between(some, np.array(applied, dtype=np.int64))]
-        amid = sum(lost[0] < each < lost[-1] for each in applied)
-        by_chance = len(later) * amid / (len(later) + amid)  # so many ranges have inputs in a random order
-        most = max(1.5 * max(len(stretches.of_faults(self.facts)), 1) * len(of_partitions), by_chance / _BELOW_CHANCE)
+        applied_amid_lost = sum(lost[0] < number < lost[-1] for number in applied)
+        ranges_by_chance = len(later) * applied_amid_lost / (len(later) + applied_amid_lost)  # in a random order
+        faults = len(stretches.of_faults(self.facts)) or 1
+        most = max(1.5 * faults * len(of_partitions), ranges_by_chance / _BELOW_CHANCE)
         return lost, runs if len(runs) <= most else []
 
     def _last_of_right_keys(self, lost: Choice) -> list[int]:

@@ -99,6 +99,12 @@ class Observation:
         return [*self.topics, *self.tables, *self.in_dependencies, *apis]
 
     @property
+    def written_in_words(self) -> str:
+        """The same for a message, with the kind of each topic and table."""
+        kinds = dict.fromkeys(self.topics, "the topic ") | dict.fromkeys(self.tables, "the table ")
+        return ", ".join(kinds.get(name, "") + name for name in self.written) or "no topic and no table"
+
+    @property
     def steps(self) -> list[str]:
         """The topics that it writes and then consumes, such as those of a repartition."""
         return [each for each in self.traffic.written if each in self.assigned]

@@ -66,7 +66,7 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
                 with _explained(trial, log):
                     seen = trial_observation.of_trial(trial, trial.feed(samples, search, settle_s))
                     trial.watch.check_servers()
-                    runner.progress.say(f"the program writes to {_outputs_in_words(seen)}")
+                    runner.progress.say(f"the program writes to {seen.written_in_words}")
                     return seen
             except StartAfresh as error:
                 start = _next_start(trial, error)
@@ -131,10 +131,3 @@ def _trial(runner: Runner, start: Start, *, records: bool = False) -> Iterator[T
         run = stack.enter_context(closing(runner.new_run(provisional, 1, runner.clusters.borrow(provisional.cluster))))
         trials.append(Trial(run, start, offers))
         yield trials[0]
-
-
-def _outputs_in_words(seen: Observation) -> str:
-    topics = [f"the topic {name}" for name in seen.topics]
-    tables = [f"the table {name}" for name in seen.tables]
-    others = seen.written[len(topics) + len(tables) :]
-    return ", ".join([*topics, *tables, *others]) or "no topic and no table"

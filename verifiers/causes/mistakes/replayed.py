@@ -69,8 +69,9 @@ def _behind_a_snapshot(run: Run, finding: Finding) -> Episode | None:
     ranges = main_ranges(finding)
     if not ranges or ranges[0].happened != "dropped" or (start := _start_at(run, ranges)) is None:
         return None
-    name = run.facts.role(finding.samples[0]["topic"])
-    if not all(_has_outputs(run, name, each) for each in ranges):
+    sink = run.facts.role(finding.samples[0]["topic"])
+    were_processed = all(_has_outputs(run, sink, inputs) for inputs in ranges)
+    if not were_processed:
         return None
     text = "State was restored from an older snapshot: inputs that have their outputs are missing from later totals."
     return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
