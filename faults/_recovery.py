@@ -112,7 +112,7 @@ class Recovery(RecoveryWatch):
             ended = any(event.source.startswith("worker-") for event in self.of(Exited))
             return ended or (has_commits and {event.worker for event in commits} == everyone)
 
-        with awaiting(f"the instances to give up the writes that fault {self.id} makes fail", most_s, is_planned=True):
+        with awaiting("the application to stop retrying, while its writes fail on purpose", most_s, is_planned=True):
             self.until(given_up, most_s, every_s=0.1)
         self.backoff_s = time.monotonic() - began
 

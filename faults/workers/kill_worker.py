@@ -66,7 +66,7 @@ _AGAIN_DEADLINE_S = 60.0
 _KILLS = 6
 _KILLS_S = 25.0
 _BETWEEN_KILLS_S = 0.5
-_NEEDS_ALL_RECORDS = "its retention would delete records that are needed to compare the episodes"
+_NEEDS_ALL_RECORDS = "it lets Kafka delete old records, but a test with samples needs all of them"
 _UNAIMED_S = 0.37  # out of step with the usual intervals of a flush
 _IDLE_S = 10.0
 

@@ -90,7 +90,7 @@ class Sweep:
             alone=True,
             quick={"budget_s": _QUICK_BUDGET_S},
             waits_s=100,
-            does="The operations of the samples met kills, lost messages, errors and a second instance, in turn.",
+            does="In each trial, one request of the program was hit by a fault, such as a kill or an error.",
         )
 
     def inject(self, _context: FaultContext, _fault: PlannedFault[SweepSpec]) -> Undo:

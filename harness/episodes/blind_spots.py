@@ -35,7 +35,7 @@ def of_standard(
         if fields := sorted({f"{output}.{field_of(path)}" for output, path in cells}):
             yield f"{what} in {words.listed(fields)} are not compared"
     if emptied := [table for table in standard.emptied if not promises.waives(table)]:
-        yield f"the rows of {words.listed(emptied)} are deleted again, so only what becomes of them is compared"
+        yield f"the program deletes the rows of {words.listed(emptied)} again, so only its other outputs are compared"
     if standard.shares_rows:
         yield from _of_shared(standard, promises, tables)
 
@@ -45,11 +45,13 @@ def of_swaps(swaps: Iterable[Swap], standard: Standard, promises: Promises) -> I
     unanswered = [swap for swap in swaps if swap.pair not in promises.pairs and needs_answer(swap, standard)]
     if unanswered:
         first = unanswered[0]
-        further = f" (and so do {words.listed(swap.pair.name for swap in unanswered[1:])})" * (len(unanswered) > 1)
+        further = f" (as does that of {words.listed(swap.pair.name for swap in unanswered[1:])})" * (
+            len(unanswered) > 1
+        )
         yield (
-            f"nothing keeps samples {first.pair.name} in order, and they end differently if they are swapped{further}: "
-            f'{words.example(first.differences[0])}; if they must end alike, set "{first.pair.name}" = "same-end" in '
-            '[episodes.pairs], and otherwise "either-end"'
+            f"nothing keeps samples {first.pair.name} in order, and their result depends on the order{further}. "
+            f'If that is a bug, set "{first.pair.name}" = "same-end" in [episodes.pairs], and otherwise "either-end". '
+            f"With the samples swapped, the difference is {words.example(first.differences[0])}"
         )
 
 

@@ -36,7 +36,12 @@ STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown
 NO_VERDICT = "there is no verdict"
 _TOLD_MAX = 2  # runs whose findings a headline describes
 _COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
-_WORDS = {"not-reached": "not reached", "open": "not yet decided"}
+_WORDS = {
+    "not-reached": "not reached",
+    "open": "not yet decided",
+    "skipped by the run without faults": "not applicable",
+    "skipped by the sweep": "covered by the sweep",
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -217,7 +222,7 @@ class Outcome(documents.Model):
         fields = {
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
-            "verdict_line": results.verdict_line if results.weaker_guarantees else "",
+            "verdict_line": results.verdict_line if results.guarantees or results.weaker_guarantees else "",
             "verdict": results.verdict,
             "proof": results.proof,
             "found": damage.proved(results.findings) or _first_reason(results.reasons),

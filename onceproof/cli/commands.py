@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 AS_EXPECTED, NOT_AS_EXPECTED, BAD_INPUT, FAILED = 0, 1, 2, 3
 
+_UNPLACED = "inputs_without_an_offset"  # it is rare, and means nothing to most readers
+
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
     """Print a table with the heads of its columns."""
@@ -178,7 +180,9 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
     for lint in results.lints or ():
         waived = f" (waived: {lint.waived})" if lint.waived else ""
         say(f"  lint {lint.name} × {lint.count:,}: {lint.says}{waived}")
-    shown_counts = run.shown(results.counts) if run else results.counts
+    shown_counts = run.shown(results.counts) if run else dict(results.counts)
+    if not shown_counts.get(_UNPLACED):
+        shown_counts.pop(_UNPLACED, None)
     names = ((value, re.sub("s(?=_|$)", "", name) if value == 1 else name) for name, value in shown_counts.items())
     counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for value, name in names)
     say(counts)

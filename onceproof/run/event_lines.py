@@ -1,10 +1,12 @@
 """The progress line of each event that the owner of a service wants to see."""
 
 from onceproof.harness.base.text import counted, how_often
+from onceproof.harness.model import registry
 from onceproof.harness.record.events import (
     BrokerTrialEnded,
     Died,
     Event,
+    FaultBegins,
     FaultHealed,
     FaultMissed,
     FaultNotDone,
@@ -28,8 +30,13 @@ _SWEEP = "-sweep"  # ends the id of that fault
 def line_of(event: Event) -> str:
     """Return the line for an event; empty for events that are not shown."""
     match event:
-        case FaultOutcome() | FaultHealed() if event.fault.endswith(_SWEEP):  # it tells of its trials itself
+        case FaultBegins() | FaultOutcome() | FaultHealed() if event.fault.endswith(
+            _SWEEP
+        ):  # it tells of its trials itself
             return ""
+        case FaultBegins():
+            about = getattr(registry.fault(event.name), "about", "")
+            return f"fault {event.fault} begins. {about}".rstrip()
         case FaultTarget():
             chosen = f", which is {event.node}" if event.node not in (None, event.role) else ""
             return f"fault {event.fault} is aimed at {event.role}{chosen}"

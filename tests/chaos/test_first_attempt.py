@@ -95,7 +95,7 @@ def test_the_samples_are_recorded_from_a_script_in_their_order_and_without_secre
     assert files["changes.sql"] == "INSERT INTO queues VALUES ('Q-71', 20, 'left-out-1');\n"
     assert json.loads(files["replies.jsonl"])["value"]["at"].startswith("{now")
     assert "hush" not in f"{files} {drafted} {ended.stdout}"
-    assert "Left out: 1 transaction at the end." in ended.stdout
+    assert "not kept as a sample: 1 transaction of your command after its last request or record." in ended.stdout
     [variable] = re.findall(r"export (\w+)", (tmp_path / "chaos/app.toml").read_text())
     monkeypatch.setenv(variable, "another-token")
     assert last_line(tmp_path / "chaos", "--only=kill-worker").startswith("PASSED")

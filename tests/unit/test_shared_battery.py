@@ -158,7 +158,7 @@ def test_a_quick_battery_has_two_shared_runs_and_says_what_it_left(paper):
         "outage@shutdown",
         "zombie@before-commit",
     }
-    assert done.left_line.startswith(f"left to the whole battery: {', '.join(FIRST)}, outage, ")
+    assert done.left_line.startswith(f"plans of the whole battery that were not run: {', '.join(FIRST)}, outage, ")
     assert "commit-ahead" in {each[0] for each in paper.runs}
     assert set(paper.runs[-1][-3:]) == ODD
 

@@ -134,7 +134,7 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
         elif output.order == "none" and output.traits.log:
             yield Limit(kind="waiver", says=f"the order of the records of {name} is not compared")
         if output.guarantee not in (None, "exactly-once"):
-            yield Limit(kind="waiver", says=f"{name} is written {output.guarantee}")
+            yield Limit(kind="waiver", says=f"the description asks only for {output.guarantee} in {name}")
     follows = run.standard.follows
     if count := sum(copy.ending == "unknown" and bool(follows[copy.length - 1]) for copy in run.copies):
         says = (

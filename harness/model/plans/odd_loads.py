@@ -46,7 +46,7 @@ def unjudged(pipeline: Pipeline, source: Source, kind: str) -> str:
     """Return what in a pipeline makes it unknown which outputs are right after such records; empty if nothing does."""
     expected, several = pipeline.expectation, len(pipeline.sources) > 1
     if expected.episodes:
-        return "episodes, whose samples say which records have a key" if kind == "null-key" else ""
+        return "episodes; to test records without a key, add a sample that has none" if kind == "null-key" else ""
     unfit = {
         f"the workload {pipeline.workload}; allowed: copy, or tables [outputs]": pipeline.workload not in ("", "copy"),
         "a reference run, which has no such records": expected.reference,

@@ -89,7 +89,7 @@ def problem(
             "the application notices a recreated topic; Kafka's clients alone do not"
         )
     if expected.episodes and does.deletes_records:
-        return f"name: {fault.name}: cannot be combined with episodes, which need all of their steps and effects"
+        return f"name: {fault.name}: cannot be combined with episodes, since their test needs every record"
     if not (does.adds_partitions or does.recreates_topic) or does.topic not in loaded_topics(pipeline):
         return ""
     unfit: dict[str, bool] = {}

@@ -175,14 +175,14 @@ def _draft(options: argparse.Namespace) -> int:
     say("\n".join([drafted.text, *drafted.judgement]))
     commands.say(f"written: {', '.join(map(str, drafted.files))}")
     for pattern in answers.unused:
-        commands.say(f"not used: no question has the name {pattern}")
+        commands.say(f"init had no question about {pattern}, so your answer was ignored, and you can leave it out")
     undecided = [*(question.line for question in drafted.questions), *filter(None, [drafted.refusal])]
     for line in undecided:
         commands.say(f"not decided: {line}")
     if named := next((question.name for question in drafted.questions if question.if_yes is not None), ""):
         commands.say(
-            f"to answer, edit {draft.DESCRIPTION} and remove the question there, or draft again with an option such as "
-            f"--yes {shlex.quote(named)} or --no {shlex.quote(named)}"
+            f"to answer, run init again with an option such as --yes {shlex.quote(named)} or --no {shlex.quote(named)}"
+            f"; or make the setting yourself in {draft.DESCRIPTION}, and delete the question there"
         )
     if drafted.unset:
         commands.say(f"secrets are not in these files, so first export {', '.join(drafted.unset)}")

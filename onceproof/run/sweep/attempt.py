@@ -226,7 +226,7 @@ class Attempt:
             has_gone_on = self._has_given_up(trap) and not self._tools.bench.is_stuck()
             return has_ended or has_gone_on or len(trap.hits) > _SLOW_REFUSALS_MAX
 
-        self._await_at_most("the slow retries of a refused write", is_over, _LONG_REFUSING_S)
+        self._await_at_most("the program to retry the request that this trial refuses", is_over, _LONG_REFUSING_S)
 
     def _has_given_up(self, trap: Trap) -> bool:
         """Return whether the program has, or has tried more often than a framework does by default."""

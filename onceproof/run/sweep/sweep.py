@@ -212,7 +212,7 @@ class Sweep:
                 self._add_uncovered(trial, attempt)
             number = len(self._tried) + len(self._untried)
             total = number + len(self._choice)
-            self._say(f"trial {number} of {total}, sample {trial.name}; {in_words(ended)}")
+            self._say(f"trial {number} of {total}, sample {trial.name}{_gloss(trial)}; {in_words(ended)}")
             if ended.differs and self._trying.lasts(trial, ended):
                 return "an earlier trial has damaged its episode"
         return OUT_OF_TIME if self._left_for_time else ""
@@ -255,3 +255,10 @@ class Sweep:
         self._say(
             f"the sweep has tried {len(self._tried)} of {counted(len(self._tried) + len(self._untried), 'trial')}"
         )
+
+
+def _gloss(trial: Trial) -> str:
+    """Return what a trial does, if its name does not say it."""
+    if trial.overlaps:
+        return " (it waits there while the other runs)"
+    return " (they come in both orders)" if trial.swaps else ""

@@ -30,7 +30,7 @@ def check(start: Start, stores: Mapping[str, Any], load: Load) -> None:
         if form:
             split = replace(api, keys={**api.keys, "records": form})
             apis = tuple(split if other is api else other for other in start.apis)
-            says = f'one call of {api.name} has the records of several inputs, which records = "{form}" separates'
+            says = f'the program puts several inputs into one call of {api.name}; calls will be split by "{form}"'
             raise CallsAreBatched(says, replace(start, apis=apis))
 
 

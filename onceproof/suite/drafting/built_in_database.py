@@ -73,7 +73,7 @@ def check(start: Start, tried: Iterable[str], logs: Path) -> None:
         log = logs / f"dependencies.{name}.1.log"
         if spec.provided and log.exists() and len(spec.logins) < _LOGINS_MAX and (login := _new_login(spec, log)):
             dependencies[name] = _with_login(spec, login)
-            says = f"it logs in to {name} as {login} (user/database), which onceproof now creates"
+            says = f"the program logs in to {name} as {login} (user/database); onceproof will create both"
             raise NeedsOtherStart(says, replace(start, dependencies=tuple(dependencies.items())))
 
 

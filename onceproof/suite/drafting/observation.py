@@ -100,9 +100,10 @@ class Observation:
 
     @property
     def written_in_words(self) -> str:
-        """The same for a message, with the kind of each topic and table."""
-        kinds = dict.fromkeys(self.topics, "the topic ") | dict.fromkeys(self.tables, "the table ")
-        return ", ".join(kinds.get(name, "") + name for name in self.written) or "no topic and no table"
+        """The same for a message, with the kind of each."""
+        kinds = dict.fromkeys(self.topics, "topic") | dict.fromkeys(self.tables, "table")
+        kinds |= dict.fromkeys(self.in_dependencies, "store")
+        return ", ".join(f"the {kinds.get(name, 'API')} {name}" for name in self.written) or "no topic and no table"
 
     @property
     def steps(self) -> list[str]:

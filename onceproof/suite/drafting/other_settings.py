@@ -21,7 +21,7 @@ def check_brokers(start: Start, busy_ports: Collection[int]) -> None:
     port = next((port for port in USUAL_PORTS if port not in busy_ports), None)
     if start.had_one_broker and start.port is None and port is not None:
         with_one = start.changed(lambda text: text.replace("{bootstrap}", f"localhost:{port}"))
-        says = f"it has reached no broker with a list of addresses, and gets only localhost:{port} now"
+        says = f"the program did not connect when it got several bootstrap servers; it will get only localhost:{port}"
         raise NeedsOtherStart(says, replace(with_one, port=port))
 
 
@@ -30,7 +30,7 @@ def check_login(start: Start, printed: str) -> None:
     refused = _UNKNOWN_LOGIN.search(printed)
     is_by_port = start.names("database_port") and not start.names("database")
     if refused and is_by_port and built_in_database.can_provide(start):
-        says = f"{refused[0]} in the run's database, so it gets a PostgreSQL in which its users are created"
+        says = f"the program could not log in: {refused[0]}; it will get a PostgreSQL that accepts its login"
         raise NeedsOtherStart(says, built_in_database.in_place_of_database_port(start))
 
 

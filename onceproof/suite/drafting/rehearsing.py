@@ -50,8 +50,11 @@ def rehearse(runner: Runner, seen: Observation, tables: Tables, description: Pat
     try:
         rehearsed, failure = _run(runner, seen, tables, description)
         if failure and failure.is_of_start and several:
-            runner.progress.say(f"{failure.says}; so it is rehearsed with one instance")
-            lines.append(f"The draft has one instance. With two, {failure.says}.")
+            runner.progress.say(f"two instances could not run side by side, so one is tried alone: {failure.says}")
+            lines.append(
+                "The description starts one instance. That is right if your program allows only one; otherwise see why "
+                f"two could not run: {failure.says}."
+            )
             _set_instances(several, 1, "One instance, since the rehearsal failed with two.")
             rehearsed, failure = _run(runner, seen, tables, description)
             if failure:
@@ -87,7 +90,8 @@ def _run(runner: Runner, seen: Observation, tables: Tables, description: Path) -
         runner.check({description.name: swept})
         cluster = runner.clusters.borrow(swept.cluster)
         with runner.progress, closing(runner.new_run(swept, 1, cluster, Progress(quiet=True))) as run:
-            runner.progress.phase(f"rehearsing the draft with {counted(swept.workload.workers, 'instance')}")
+            instances = counted(swept.workload.workers, "instance")
+            runner.progress.phase(f"rehearsing: the new description is tried with {instances} and a few faults")
             runner.progress.about_wait = partial(_about_wait, run)
             run.new_sweep = partial(
                 Rehearsal,
@@ -161,4 +165,4 @@ def _lower_rate(tables: Tables, rehearsed: Rehearsed) -> Iterator[str]:
     if 2 * shown < drafted:
         work.set("records", work.keys["records"] * shown // drafted, "the minimum, at that rate")
         work.set("records_per_s", shown, "half of what the instances did in the rehearsal")
-        yield f"The instances fell behind {drafted} inputs a second, so the draft has {shown}."
+        yield f"Your program could not keep up with {drafted} inputs a second, so the description sends {shown}."

@@ -86,7 +86,7 @@ def _first_settle_s(samples: Sequence[Samples]) -> float:
 
 
 def _next_start(trial: Trial, error: StartAfresh) -> Start:
-    trial.run.progress.say(f"{error}; so the program is started afresh")
+    trial.run.progress.say(f"{error}, and the program is started again")
     return error.start if isinstance(error, NeedsOtherStart) else trial.start
 
 

@@ -132,7 +132,7 @@ class Battery:
     @property
     def left_line(self) -> str:
         """Return the plans that a quick battery has left to the whole one, in words."""
-        return f"left to the whole battery: {', '.join(self.left) or 'nothing'}"
+        return f"plans of the whole battery that were not run: {', '.join(self.left) or 'none'}"
 
     def page(self, *, brief: bool = False) -> str:
         """Return the battery in Markdown: a table of its plans, its lints, and how to repeat what was not valid.

@@ -161,7 +161,7 @@ class BatteryStrategy:
         if self._quick and (sweep := [case for case in waiting if case.sweeps]):
             return sweep
         if self._may_open and (chosen := opening.plans_of(waiting)):
-            self._announce([chosen], "one run tries these plans, if they fit what the application does")
+            self._announce([chosen], "the next run tries these plans together, and skips any that do not apply")
             return [chosen]
         if not waiting:
             return []
@@ -176,7 +176,7 @@ class BatteryStrategy:
         self._announce(groups)
         return groups
 
-    def _announce(self, groups: Sequence[Sequence[Case]], says: str = "one run tries these plans") -> None:
+    def _announce(self, groups: Sequence[Sequence[Case]], says: str = "a run will try these plans together") -> None:
         for group in (group for group in groups if len(group) + len(groups) > 2):
             self.journal.say(fitted(f"{says}: {', '.join(plan.id for plan in group)}"))
 

@@ -49,9 +49,12 @@ def needless(cases: Sequence[Case], swept: Mapping[str, str]) -> Iterator[tuple[
         if not server or case.skipped or case.beside_sweep == "each":
             continue
         if case.beside_sweep == "none":
-            yield case, f"the sweep has tried that at each write to {case.subject}"
+            yield case, f"the sweep has already put this plan's fault at each write to {case.subject}"
             continue
         kind = case.id.partition(":")[0]
         first = kept.setdefault((kind, server if case.beside_sweep == "each-server" else ""), case.id)
         if first != case.id:
-            yield case, f"the sweep has tried each write to {case.subject}, and {first} adds the load"
+            yield (
+                case,
+                f"the sweep has hit each write to {case.subject}, and the plan {first} tests the same under load",
+            )

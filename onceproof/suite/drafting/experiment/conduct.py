@@ -181,7 +181,8 @@ class Experimenter:
             if (fields := self._search.next(self._candidates)) is None:
                 return
             renamed = words.listed(sorted({path for _, path in fields}))
-            self._say(f"trying copies with new values in {renamed}" if renamed else "trying unchanged copies")
+            which = f"with new ids in these fields: {renamed}" if renamed else "unchanged"
+            self._say(f"checking whether the samples can be sent again {which}")
             try:
                 found = self._try_both_modes(fields)
             except (WorkloadError, DeadlineError) as error:

@@ -29,4 +29,8 @@ class LeftOut:
 
     def sentences(self) -> list[str]:
         """Return one for each noun."""
-        return [f"Left out: {counted(count, noun)}." for noun, count in self.counts.items() if count]
+        return [
+            f"Recorded, but not kept as a sample: {counted(count, noun)}."
+            for noun, count in self.counts.items()
+            if count
+        ]

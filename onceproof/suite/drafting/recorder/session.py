@@ -141,7 +141,10 @@ class Session:
         others: list[Sent[Any]] = [*records, *calls.chosen(self._taps.calls, self._left_out)]
         writes = [sent.at for sent in others if not (isinstance(sent.content, Call) and sent.content.only_reads)]
         transactions = [sent for sent in self._taps.transactions if not writes or sent.at < max(writes)]
-        self._left_out.add("transaction|transactions at the end", len(self._taps.transactions) - len(transactions))
+        self._left_out.add(
+            "transaction|transactions of your command after its last request or record",
+            len(self._taps.transactions) - len(transactions),
+        )
         if not (writes or transactions):
             return []
         ordered = sorted([*others, *transactions], key=lambda sent: sent.at)
