@@ -8,8 +8,8 @@
 
 The load pauses when the fault begins, and the topic is deleted only after the group has committed all of its records.
 So each input must still take effect exactly once. The new topic has a new id, its offsets begin at 0, and Kafka has
-deleted the committed offsets. The inputs that were held back are sent to it at once. A consumer that keeps its old
-position, or resets it to `latest` after they have come, skips some of them, and the run reports `lost`.
+deleted the committed offsets. The inputs that were held back are sent to it at once, and the consumers are paused until
+the first have come. One that keeps its old position, or resets it to `latest`, skips some, and the run reports `lost`.
 
 Offsets that an application keeps itself are not deleted. So an application without a group's offsets, or with episodes,
 needs `app.survives_reset = true`. Its topic is deleted only when the outputs show that every input has arrived. The
@@ -44,6 +44,7 @@ from onceproof.harness.model.plans import topic_changes
 from onceproof.harness.record.events import Noted, TopicRecreated
 
 _DEADLINE_S = 30.0
+_RECORDS_S = 5.0
 _STAYED_SHORTER = "stayed-shorter"
 
 
@@ -130,13 +131,15 @@ class RecreateTopic:
             lambda: all(each != topic for each, _ in context.cluster.admin.group_offsets(group)),
             deadline_s=_DEADLINE_S,
         )
-        if topic_changes.needs_promise(context.names.pipeline, fault.spec.topic):
-            with ExitStack() as paused:
-                for worker in context.workers.incarnations.workers:
-                    context.workers.pause(worker)
-                    paused.callback(context.workers.resume, worker)
-                undo()
+        with ExitStack() as paused:
+            for worker in context.workers.incarnations.workers:
+                context.workers.pause(worker)
+                paused.callback(context.workers.resume, worker)
+            undo()
+            if topic_changes.needs_promise(context.names.pipeline, fault.spec.topic):
                 _await_longer(context, context.history.events().the(TopicRecreated, fault=fault.id))
+            else:
+                _await_records(context, fault.spec.topic)
 
     def missing(self, fault: PlannedFault[RecreateTopicSpec], events: Events) -> str | None:
         """Return a message unless a topic that had records was created again, and has grown where it must."""
@@ -168,6 +171,16 @@ def _commits_end(context: FaultContext, name: str) -> int:
     admin = context.cluster.patient_admin
     log = admin.offsets_partition(context.names.pipeline.group_reading(name))
     return admin.offsets([log], "latest", "read_uncommitted")[log]
+
+
+def _await_records(context: FaultContext, name: str) -> None:
+    places = context.names.pipeline.partitions(name)
+
+    def has_records() -> bool:
+        return any(context.cluster.patient_admin.offsets(places, "latest", "read_uncommitted").values())
+
+    with suppress(DeadlineError):  # the load may have ended
+        until(f"the first records of the new {name}", has_records, deadline_s=_RECORDS_S, abort=context.check_aborted)
 
 
 def _await_longer(context: FaultContext, recreated: TopicRecreated) -> None:
