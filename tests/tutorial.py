@@ -58,9 +58,17 @@ def parsed(block):
     return [Step(command, shown) for command, *shown in typed]
 
 
+def _with_unwrapped(printed):
+    """Yield the lines, and before those of a wrapped progress line the whole of it."""
+    for message in re.split(r"\n(?! {12}\S)", printed):
+        if "\n" in message:
+            yield message
+        yield from message.split("\n")
+
+
 def missing(shown, printed):
     """Return the first line of `shown` that is not in `printed` after those before it, or None."""
-    lines = (" ".join(line.split()) for line in printed.splitlines())
+    lines = (" ".join(line.split()) for line in _with_unwrapped(printed))
     for line in shown:
         parts = [map(re.escape, re.split(r"\d(?:[\d,.]*\d)?", part)) for part in " ".join(line.split()).split("…")]
         pattern = ".*".join(r"\d[\d,.]*".join(part) for part in parts)

@@ -55,7 +55,7 @@ def test_a_built_in_user_one_broker_and_batched_calls_get_a_draft_that_runs(tmp_
     assert drafted["app"]["env"]["KAFKA_BROKER_LIST"] == f"localhost:{drafted['app']['port']}"
     assert drafted["dependencies"]["postgres"]["address"].startswith("postgresql://clerk@localhost:5432")
     assert drafted["outputs"]["archive-api"]["service"]["records"] == "json: $.items"
-    assert "In a short rehearsal with faults, the effects were right after a kill" in ended.stdout
+    assert "In the rehearsal, the effects were as expected despite a kill" in ended.stdout
 
 
 def init_shape(folder, shape, topic, samples, *options):

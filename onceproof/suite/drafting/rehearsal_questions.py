@@ -33,7 +33,7 @@ def decide(rehearsed: Rehearsed, tables: Tables, answers: Answers) -> Iterator[s
             yield f"{_occasion(trial)} {words.contrast(unasked[0])}. A battery will examine that."
     tried = [fault_of(trial) for trial, differences in rehearsed.of_trials.items() if not differences]
     if tried:
-        yield f"In a short rehearsal with faults, the effects were right after {' and '.join(tried)}."
+        yield f"In the rehearsal, the effects were as expected despite {' and '.join(tried)}."
     if not (rehearsed.of_trials or rehearsed.stuck or rehearsed.calm):
         yield f"init injected no fault when it tried its draft, since {rehearsed.why_no_faults}."
     if rehearsed.stuck:

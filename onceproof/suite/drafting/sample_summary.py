@@ -15,7 +15,7 @@ def text(samples: Samples) -> str:
     """Return how the samples were read, the first one, and what was left out."""
     if samples.requests:
         listed = (words.shortened(str(request)) for request in samples.requests[:_REQUESTS_SHOWN_MAX])
-        heading = f"{samples.topic}: {counted(len(samples.requests), 'request')} to your program:"
+        heading = f"Your samples for the input {samples.topic} are {counted(len(samples.requests), 'HTTP request')}:"
         return "\n  ".join([heading, *listed, *samples.notes])
     if samples.transactions:
         listed = (words.shortened(str(sample)) for sample in samples.transactions[:_REQUESTS_SHOWN_MAX])

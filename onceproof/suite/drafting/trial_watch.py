@@ -253,7 +253,8 @@ class TrialWatch:
             return with_log(self._hint(), last_error(self.log))
         if self._tracker.last_requests.rebalancing or self.assigned() - traffic.fetched.keys():
             return "its group is rebalancing"
-        return "it is still asking for new topics" if time.monotonic() - traffic.news_at < SETTLED_S else ""
+        is_starting = time.monotonic() - traffic.news_at < SETTLED_S
+        return "it has just named a further topic in its requests, as is usual at a start" if is_starting else ""
 
     def exits(self) -> Iterator[str]:
         """Yield a line for each program that has ended without a fault, and was started again."""
