@@ -45,9 +45,8 @@ def of_swaps(swaps: Iterable[Swap], standard: Standard, promises: Promises) -> I
     unanswered = [swap for swap in swaps if swap.pair not in promises.pairs and needs_answer(swap, standard)]
     if unanswered:
         first = unanswered[0]
-        further = f" (as does that of {words.listed(swap.pair.name for swap in unanswered[1:])})" * (
-            len(unanswered) > 1
-        )
+        other_pairs = [swap.pair.name for swap in unanswered[1:]]
+        further = f" (as does that of {words.listed(other_pairs)})" if other_pairs else ""
         yield (
             f"nothing keeps samples {first.pair.name} in order, and their result depends on the order{further}. "
             f'If that is a bug, set "{first.pair.name}" = "same-end" in [episodes.pairs], and otherwise "either-end". '

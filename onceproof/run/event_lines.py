@@ -30,10 +30,8 @@ _SWEEP = "-sweep"  # ends the id of that fault
 def line_of(event: Event) -> str:
     """Return the line for an event; empty for events that are not shown."""
     match event:
-        case FaultBegins() | FaultOutcome() | FaultHealed() if event.fault.endswith(
-            _SWEEP
-        ):  # it tells of its trials itself
-            return ""
+        case FaultBegins() | FaultOutcome() | FaultHealed() if event.fault.endswith(_SWEEP):
+            return ""  # it tells of its trials itself
         case FaultBegins():
             about = getattr(registry.fault(event.name), "about", "")
             return f"fault {event.fault} begins. {about}".rstrip()

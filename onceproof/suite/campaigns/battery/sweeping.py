@@ -54,7 +54,5 @@ def needless(cases: Sequence[Case], swept: Mapping[str, str]) -> Iterator[tuple[
         kind = case.id.partition(":")[0]
         first = kept.setdefault((kind, server if case.beside_sweep == "each-server" else ""), case.id)
         if first != case.id:
-            yield (
-                case,
-                f"the sweep has hit each write to {case.subject}, and the plan {first} tests the same under load",
-            )
+            why = f"the sweep has hit each write to {case.subject}, and the plan {first} tests the same under load"
+            yield case, why
