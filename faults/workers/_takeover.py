@@ -1,8 +1,12 @@
 """Wait until the group of a paused instance of an application has given it up."""
 
+import time
+from collections.abc import Mapping
 from contextlib import suppress
 
+from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.waits import awaiting
+from onceproof.harness.context import settled
 from onceproof.harness.context.fault import DeadlineError, FaultContext, until_none
 from onceproof.harness.context.recovery import remove_members
 from onceproof.harness.record.events import Outcome
@@ -21,6 +25,7 @@ def await_takeover(
     application's own time-outs, or when the instance is in no group. With `skip_session`, it is removed from its group
     at once.
     """
+    paused_at = time.monotonic()
     workers, pipeline = context.workers, context.names.pipeline
     if not workers.session_timeout_s:
         raise DeadlineError(f"worker-{worker} is not a member of any group, so it has no session that could expire")
@@ -55,16 +60,37 @@ def await_takeover(
     since = len(context.history)
     first = context.wait(what, Outcome, succeeds, deadline_s=context.patient(deadline_s, paused=True), since=since)
     if first.sources:
-        _await_each_partition(context, indexes, successors=others, since=since)
+        pending = _with_pending_inputs(context, indexes, read)
+        spare_s = _spare_s(context, paused_at)
+        _await_each_partition(context, pending, successors=others, since=since, deadline_s=spare_s)
     return first.source
 
 
-def _await_each_partition(context: FaultContext, lost: set[str], *, successors: set[int], since: int) -> None:
-    """Give the successors time to commit on each lost partition, since the paused instance may hold inputs of any.
+def _with_pending_inputs(context: FaultContext, lost: set[str], read: Mapping[str, int]) -> set[str]:
+    """Return those of the lost partitions that have a lag, or all if the brokers do not tell it."""
+    try:
+        lags = settled.lags(context)
+    except HarnessError:
+        return lost
+    return lost & {str(read[topic] + partition) for topic, partition in lags if topic in read}
 
-    A partition without inputs gets no commit, so the end of this wait is no error.
+
+def _spare_s(context: FaultContext, paused_at: float) -> float:
+    """Return how much longer an instance may stay paused. It would be fenced if its transaction timed out."""
+    open_s = context.workers.transaction_timeout_s - (time.monotonic() - paused_at)
+    if open_s <= 0:  # it has no transaction, or has lost it already
+        return _EACH_PARTITION_S
+    return min(_EACH_PARTITION_S, max(0.0, open_s - _MARGIN_S))
+
+
+def _await_each_partition(
+    context: FaultContext, pending: set[str], *, successors: set[int], since: int, deadline_s: float
+) -> None:
+    """Give the successors time to commit on each of these partitions, since the paused instance may hold inputs of any.
+
+    One commit has been seen already, so the end of this wait is no error.
     """
-    waiting = set(lost)
+    waiting = set(pending)
 
     def is_last(event: Outcome) -> bool:
         if event.type == "ok" and event.worker in successors:
@@ -73,4 +99,4 @@ def _await_each_partition(context: FaultContext, lost: set[str], *, successors: 
 
     with suppress(DeadlineError):
         what = "a commit on each partition that the paused instance had"
-        context.wait(what, Outcome, is_last, deadline_s=_EACH_PARTITION_S, since=since)
+        context.wait(what, Outcome, is_last, deadline_s=deadline_s, since=since)

@@ -17,7 +17,16 @@ from onceproof.harness.model.applications.outputs import OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import history
-from onceproof.harness.record.events import Assigned, AtPhase, Invoked, Outcome, Spawned, WentOn
+from onceproof.harness.record.events import (
+    Assigned,
+    AtPhase,
+    FaultTarget,
+    Invoked,
+    Outcome,
+    Spawned,
+    WentOn,
+    ZombieLate,
+)
 from onceproof.harness.record.results import Results
 from onceproof.pytest_plugin import Chaos
 from tests.chaos import go_programs
@@ -143,6 +152,23 @@ def test_a_client_without_generation_is_found_by_a_lint_and_by_a_zombie(
     assert (verdict, classes - {"duplicate"}) == ("invalid", expected)
     assert all(finding.surplus for finding in results.findings)
     assert "no-generation" in lints
+
+
+@pytest.mark.long
+def test_an_idle_partition_does_not_prolong_the_pause_of_a_zombie(chaos, monkeypatch):
+    """Its transaction could time out meanwhile, and then a broken service would pass."""
+    monkeypatch.chdir(paths.applications_dir() / "aiokafka")
+    raw = scenario.tables(Path("zombie.toml"))
+    raw["workload"] |= {"partitions": 12, "keys": 8, "records": 2_000, "records_per_s": 200}
+    run = chaos.start(scenario.parse(raw, where="test"))
+    assert run.all().verdict == "invalid"
+    events = history.read(run.folder / "history.jsonl")
+    [stop], [late] = events.of(AtPhase), events.of(ZombieLate)
+    [zombie_had] = [each.partitions for each in events.of(FaultTarget)]
+    commits = [each for each in events.of(Outcome, type="ok") if stop.at < each.at < late.at]
+    on_its_partitions = [each for each in commits if set(map(int, each.sources)) & set(zombie_had)]
+    assert set(zombie_had) - {int(index) for each in commits for index in each.sources}
+    assert late.at - on_its_partitions[0].at < 4
 
 
 @pytest.mark.long
