@@ -9,12 +9,12 @@
 The load pauses when the fault begins, and the topic is deleted only after the group has committed all of its records.
 So each input must still take effect exactly once. The new topic has a new id, its offsets begin at 0, and Kafka has
 deleted the committed offsets. The inputs that were held back are sent to it at once, and the consumers are paused until
-the first have come. One that keeps its old position, or resets it to `latest`, skips some, and the run reports `lost`.
+the new topic is longer than the old one. Otherwise a broker would refuse their old offsets as out of range, and they
+would start at the beginning by luck. A consumer that keeps its old position, or resets it to `latest`, skips inputs,
+and the run reports `lost`.
 
 Offsets that an application keeps itself are not deleted. So an application without a group's offsets, or with episodes,
-needs `app.survives_reset = true`. Its topic is deleted only when the outputs show that every input has arrived. The
-instances see that it is gone, and are then paused until the new topic is longer than the old one. Otherwise a broker
-would refuse their old offsets as out of range, and they would start at the beginning by luck.
+needs `app.survives_reset = true`. Its topic is deleted only when the outputs show that every input has arrived.
 """
 
 from collections.abc import Iterator, Sequence
@@ -41,10 +41,9 @@ from onceproof.harness.context.fault import (
     until_none,
 )
 from onceproof.harness.model.plans import topic_changes
-from onceproof.harness.record.events import Noted, TopicRecreated
+from onceproof.harness.record.events import Noted, Spawned, TopicRecreated
 
 _DEADLINE_S = 30.0
-_RECORDS_S = 5.0
 _STAYED_SHORTER = "stayed-shorter"
 
 
@@ -136,10 +135,7 @@ class RecreateTopic:
                 context.workers.pause(worker)
                 paused.callback(context.workers.resume, worker)
             undo()
-            if topic_changes.needs_promise(context.names.pipeline, fault.spec.topic):
-                _await_longer(context, context.history.events().the(TopicRecreated, fault=fault.id))
-            else:
-                _await_records(context, fault.spec.topic)
+            _await_longer(context, context.history.events().the(TopicRecreated, fault=fault.id))
 
     def missing(self, fault: PlannedFault[RecreateTopicSpec], events: Events) -> str | None:
         """Return a message unless a topic that had records was created again, and has grown where it must."""
@@ -173,16 +169,6 @@ def _commits_end(context: FaultContext, name: str) -> int:
     return admin.offsets([log], "latest", "read_uncommitted")[log]
 
 
-def _await_records(context: FaultContext, name: str) -> None:
-    places = context.names.pipeline.partitions(name)
-
-    def has_records() -> bool:
-        return any(context.cluster.patient_admin.offsets(places, "latest", "read_uncommitted").values())
-
-    with suppress(DeadlineError):  # the load may have ended
-        until(f"the first records of the new {name}", has_records, deadline_s=_RECORDS_S, abort=context.check_aborted)
-
-
 def _await_longer(context: FaultContext, recreated: TopicRecreated) -> None:
     places = context.names.pipeline.partitions(recreated.topic)
 
@@ -193,8 +179,10 @@ def _await_longer(context: FaultContext, recreated: TopicRecreated) -> None:
     def shorter() -> str:
         return f"{missing:,} records fewer" if (missing := sum(lacking())) else ""
 
+    old_topic_filled_s = recreated.at - context.history.events().of(Spawned)[0].at
+    deadline_s = old_topic_filled_s + _DEADLINE_S
     with suppress(DeadlineError):  # a partition may get no further input
-        until_none("the new topic to outgrow the old one", shorter, deadline_s=_DEADLINE_S, abort=context.check_aborted)
+        until_none("the new topic to outgrow the old one", shorter, deadline_s=deadline_s, abort=context.check_aborted)
     if any(recreated.ends) and all(lacking()):
         context.note(Noted(fault=recreated.fault, what=_STAYED_SHORTER))
 

@@ -1,5 +1,8 @@
 """Input topics that get more partitions, or are created again: what is skipped then is found at its real offsets."""
 
+import sys
+from pathlib import Path
+
 import pyarrow.parquet as pq
 import pytest
 
@@ -29,3 +32,24 @@ def test_what_is_skipped_of_a_new_topic_is_lost(chaos):
         if (sample["partition"], sample["offset"]) == (lost.samples[0]["partition"], lost.samples[0]["offset"]):
             steps = trace.of_input(StoredRun(run.folder), number).steps
             assert any(each.witness == "verdict" for each in steps) == (number in missing)
+
+
+@pytest.mark.parametrize(("arguments", "headline"), [([], "invalid: lost"), (["fixed"], "valid")], ids=["old", "fixed"])
+def test_a_position_in_the_old_topic_is_not_reset_by_luck(chaos, arguments, headline):
+    env = {
+        "BOOTSTRAP": "{bootstrap}",
+        "GROUP": "{group}",
+        "TRANSACTIONAL_ID": "{transactional_id}",
+        "SOURCE": "{topic:input}",
+        "TARGET": "{topic:output}",
+    }
+    command = [sys.executable, str(Path(__file__).with_name("assigned_copier.py")), *arguments]
+    raw = {
+        "name": "assigned",
+        "about": "A test.",
+        "app": {"command": command, "env": env, "assignment": "fixed"},
+        "workload": {"name": "copy", "workers": 1, "records": 3_000, "records_per_s": 500},
+        "faults": [{"name": "recreate-topic", "at_s": 4, "lasts_s": 2}],
+    }
+    results = chaos.run(scenario.parse(raw, where="test"))
+    assert (results.headline, results.reasons) == (headline, []), chaos.explain(results)
