@@ -15,7 +15,7 @@ Some delivered inputs may be in the waiting state too, since a relay can be kill
 """
 
 import json
-from collections import Counter, defaultdict
+from collections import ChainMap, Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -26,6 +26,7 @@ _Path = tuple[str | int, ...]  # the names of fields, and the indexes in arrays
 _USUAL_SHARE = 1 / 3  # of the delivered inputs, which makes a state a usual one
 _COVERED_SHARE = 3 / 4  # of the delivered inputs, which the usual states must have together
 _DEPTH_MAX = 8
+_TUPLE_MAX = 8  # an array in an array with at most so many members is a tuple, such as [id, status]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,13 +48,17 @@ class Kept:
 
 
 class _Part(NamedTuple):
-    """A row, or a member of an array in it. An id is sought among its `own` fields, which are in no further array."""
+    """A row, or a member of an `array` in it. An id is sought among its `own` fields, which are in no further array.
 
+    The `state` of a member also has the fields of what encloses it.
+    """
+
+    array: str
     own: Fields
-    state: Fields
+    state: ChainMap[str, str]
 
 
-_Owned = Sequence[tuple[DueInput, Fields]]
+_Owned = Sequence[tuple[DueInput, ChainMap[str, str]]]
 
 
 def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInput]) -> list[Kept]:
@@ -63,8 +68,10 @@ def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInpu
     for due in inputs:
         by_id[due.id].append(due)
     candidates: list[Kept] = []
-    for path in _id_paths([part.own for part in parts], by_id):
+    for path in _id_paths(parts, by_id):
         owned = [(due, part.state) for part in parts if path in part.own for due in by_id.get(part.own[path], ())]
+        if all(due.is_delivered for due, _ in owned):
+            continue
         candidates.append(_by_presence(table, owned, inputs))
         if any(due.is_delivered for due, _ in owned):  # speed: without these, no state is a usual one
             candidates += _by_state(table, owned)
@@ -84,22 +91,30 @@ def _parts(row: Mapping[str, Any]) -> Iterator[_Part]:
     for path, value in leaves:
         indexes = [place for place, step in enumerate(path) if isinstance(step, int)]
         member = path[: indexes[-1] + 1] if indexes else ()
-        own_fields[member][".".join("*" if isinstance(step, int) else step for step in path)] = value
-    of_row = own_fields.pop((), {})
-    yield _Part(own=of_row, state={_dotted(path): value for path, value in leaves})
-    for own in own_fields.values():
-        yield _Part(own=own, state=of_row | own)
+        own_fields[member][_starred(path)] = value
+    all_fields = {_dotted(path): value for path, value in leaves}
+    yield _Part(array="", own=own_fields.get((), {}), state=ChainMap(all_fields))
+    for member, own in own_fields.items():
+        if member:
+            enclosing = [own_fields[member[:end]] for end in range(len(member)) if member[:end] in own_fields]
+            yield _Part(array=_starred(member), own=own, state=ChainMap(own, *enclosing))
 
 
-def _id_paths(rows: Sequence[Fields], by_id: Mapping[str, object]) -> list[str]:
-    """Return the fields that have the most ids. An amount or an offset has far fewer, by chance."""
-    ids: dict[str, set[str]] = defaultdict(set)
-    for row in rows:
-        for path, value in row.items():
+def _id_paths(parts: Sequence[_Part], by_id: Mapping[str, object]) -> list[str]:
+    """Return the fields that have the most ids. An amount or an offset has far fewer, by chance.
+
+    An array is a table of its own, so a short outbox counts beside a long list of all ids.
+    """
+    ids: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for part in parts:
+        for path, value in part.own.items():
             if value in by_id:
-                ids[path].add(value)
-    most = max(map(len, ids.values()), default=0)
-    return [path for path, found in ids.items() if 2 * len(found) >= most]
+                ids[part.array, path].add(value)
+    most: Counter[str] = Counter()
+    for (array, _), found in ids.items():
+        for rival in (array, ""):
+            most[rival] = max(most[rival], len(found))
+    return [path for (array, path), found in ids.items() if 2 * len(found) >= most[array]]
 
 
 def _by_presence(table: str, owned: _Owned, inputs: Sequence[DueInput]) -> Kept:
@@ -112,12 +127,19 @@ def _by_presence(table: str, owned: _Owned, inputs: Sequence[DueInput]) -> Kept:
 
 
 def _by_state(table: str, owned: _Owned) -> Iterator[Kept]:
-    for path in sorted({path for _, row in owned for path in row}):
+    for path in _varying_paths(owned):
         numbers = _in_unusual_state([(due, row.get(path)) for due, row in owned])
         numbers |= _in_unusual_state([(due, path in row) for due, row in owned])
         if numbers and not _copies_input(path, owned):
             evidence = f"their rows in the table {table} differ from those of delivered inputs in `{path}`"
             yield Kept(numbers=frozenset(numbers), evidence=evidence)
+
+
+def _varying_paths(owned: _Owned) -> list[str]:
+    """Leave out the fields that enclose all of these members, since they set none apart. A snapshot has thousands."""
+    uses = Counter(id(fields) for _, state in owned for fields in state.maps)
+    varying = {id(fields): fields for _, state in owned for fields in state.maps if uses[id(fields)] < len(owned)}
+    return sorted({path for fields in varying.values() for path in fields})
 
 
 def _in_unusual_state(states: Sequence[tuple[DueInput, Hashable]]) -> set[int]:
@@ -154,16 +176,27 @@ def _dotted(path: _Path) -> str:
     return ".".join(map(str, path))
 
 
+def _starred(path: _Path) -> str:
+    return ".".join("*" if isinstance(step, int) else step for step in path)
+
+
 def _leaves(value: Any, path: _Path = ()) -> Iterator[tuple[_Path, str]]:
     value = _decode(value)
     if isinstance(value, Mapping | list):
-        members = zip(map(str, value), value.values(), strict=True) if isinstance(value, Mapping) else enumerate(value)
-        for step, member in members if len(path) < _DEPTH_MAX else ():
+        for step, member in _members(value, path) if len(path) < _DEPTH_MAX else ():
             yield from _leaves(member, (*path, step))
     elif isinstance(value, bool):  # SQLite stores it as a number
         yield path, str(int(value))
     elif value is not None:
         yield path, str(value)
+
+
+def _members(value: Mapping[Any, Any] | list[Any], path: _Path) -> list[tuple[str | int, Any]]:
+    """Return the members of an array with their indexes, and those of an object or a tuple with their names."""
+    if isinstance(value, Mapping):
+        return [(str(name), member) for name, member in value.items()]
+    is_tuple = bool(path) and isinstance(path[-1], int) and len(value) <= _TUPLE_MAX
+    return [(str(index) if is_tuple else index, member) for index, member in enumerate(value)]
 
 
 def _decode(value: Any) -> Any:

@@ -78,6 +78,35 @@ def test_the_members_of_a_long_array_count_as_rows(member_of, is_kept):
     assert [each.numbers for each in found] == [MISSING] * is_kept
 
 
+def batches(inputs):
+    return [inputs[first : first + 20] for first in range(0, len(inputs), 20)]
+
+
+DOCUMENTS = {
+    "an outbox beside all ids": lambda inputs, waits: {
+        "processed": [due.id for due in inputs],
+        "outbox": [{"id": due.id} for due in inputs if waits(due)],
+    },
+    "a flag of the batch": lambda inputs, waits: {
+        "batches": [{"sent": not waits(batch[0]), "ids": [due.id for due in batch]} for batch in batches(inputs)]
+    },
+    "pairs": lambda inputs, waits: [[due.id, "new" if waits(due) else "sent"] for due in inputs],
+    "totals that look like ids": lambda inputs, waits: {
+        "totals": {f"key{number}": number for number in range(1_000)},
+        "events": [{"id": due.id, "sent": not waits(due)} for due in inputs],
+    },
+}
+
+
+@pytest.mark.parametrize("is_kept", [True, False], ids=["waiting", "lost"])
+@pytest.mark.parametrize("shape", DOCUMENTS)
+def test_a_document_keeps_only_the_inputs_that_wait_in_it(shape, is_kept):
+    inputs = [kept_rows.DueInput(number=n, id=str(n), content={}, is_delivered=n not in MISSING) for n in range(2_000)]
+    document = DOCUMENTS[shape](inputs, lambda due: is_kept and not due.is_delivered)
+    found = kept_rows.find("documents", [{"document": json.dumps(document)}], inputs)
+    assert [each.numbers for each in found] == [MISSING] * is_kept
+
+
 def test_a_relay_that_has_not_begun_keeps_all():
     assert len(kept(lambda number, _: {"a": number}, missing=range(200))) == 200
 
