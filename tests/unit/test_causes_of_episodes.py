@@ -72,12 +72,13 @@ def test_amounts_that_name_no_input_need_a_restart(tmp_path, happened, name):
 
 
 @pytest.mark.parametrize(("written", "is_lost_state"), [(60, True), (20, False)])
-def test_inputs_that_have_their_outputs_were_not_dropped(tmp_path, written, is_lost_state):
+@pytest.mark.parametrize("filtered", [None, 33])
+def test_inputs_that_have_their_outputs_were_not_dropped(tmp_path, filtered, written, is_lost_state):
     """The totals lack inputs 20 to 59, after which the process was killed."""
     run = RecordedRequests()
     for first in range(0, written, 10):
         run.fetch(first)
-        run.transaction(range(first, first + 10), offset=first + 10)
+        run.transaction([offset for offset in range(first, first + 10) if offset != filtered], offset=first + 10)
         run.wait(1)
     run.end(0)
     run.start(0)

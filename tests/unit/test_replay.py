@@ -129,6 +129,16 @@ def test_a_few_right_keys_amid_overwritten_ones_make_no_ranges(run, judged):
     assert {each.happened for each in found.ranges} == {"overwritten"}
 
 
+def test_many_dropped_batches_are_no_overwrite(run, judged):
+    dropped = []
+    for partition in range(3):
+        own, lasts = loads.inputs(run, partition), last_of_each_key(loads.inputs(run, partition))
+        for first in range(0, len(lasts) - 2, 6):
+            dropped += own[own.index(lasts[first]) : own.index(lasts[first + 2]) + 1]
+    found = judged("last values", without(loads.inputs(run), dropped))
+    assert {each.happened for each in found.ranges} == {"dropped"}
+
+
 def test_older_values_that_won_are_no_dropped_range(run, judged):
     overwritten = last_of_each_key(loads.inputs(run, 0))[::2]  # between each two is an input that has stayed
     found = judged("last values", without(loads.inputs(run), overwritten))

@@ -12,6 +12,7 @@ rows, and leaves the right ones alone.
 """
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -31,7 +32,9 @@ _SINGLES_MAX = 200_000  # choices of one input in one question
 _PROBED_KEYS = 16
 _SEARCHES_MAX = 3
 _TOTAL = re.compile(r"\b(sum|count|avg)\s*\(", re.IGNORECASE)
-_BELOW_CHANCE = 4  # ranges that are this many times fewer than by chance are no coincidence
+# Shares of the number of ranges that a random order of the inputs gives. Between them, neither cause is named.
+_CLUSTERED_SHARE = 2 / 3
+_SCATTERED_SHARE = 0.85
 _BROKEN_SHARE = 0.1  # the ends of a range are not exact where inputs leave no trace
 
 
@@ -48,6 +51,23 @@ class Explanation(NamedTuple):
 
     affected: Sequence[Affected]
     keys: set[Key]
+
+
+class _Missing(NamedTuple):
+    """The `inputs` behind those that have stayed, how many `keys` they have, and the `ranges` that they form."""
+
+    inputs: Choice
+    keys: int
+    ranges: list[Choice]
+    ranges_by_chance: float
+
+    @property
+    def is_clustered(self) -> bool:
+        return len(self.ranges) <= _CLUSTERED_SHARE * self.ranges_by_chance
+
+    @property
+    def is_scattered(self) -> bool:
+        return len(self.ranges) >= _SCATTERED_SHARE * self.ranges_by_chance
 
 
 def eras(facts: Facts, places: Places) -> list[Choice]:
@@ -154,27 +174,39 @@ class _Search:
 
         Leaving out all inputs behind those always gives the rows. That shows an overwrite only if ranges do not.
         """
-        if (stayed := self._stayed(_singles)) is None:
+        if (stayed := self._stayed(_singles)) is None or (missing := self._behind(stayed)) is None:
             return
-        lost, runs = self._behind(stayed)
-        dropped_ranges = [Affected("dropped", inputs) for inputs in runs]
+        are_ranges = self._are_ranges(missing)
+        joins_keys = len(missing.ranges) <= _CLUSTERED_SHARE * missing.keys
+        if are_ranges and not joins_keys and not self._are_at_faults(missing.ranges):
+            return  # a few single keys fit both
+        dropped_ranges = [Affected("dropped", inputs) for inputs in missing.ranges if are_ranges]
         for explanation in self._tested(dropped_ranges):
             yield explanation
             unexplained = self.wrong - explanation.keys
             if len(unexplained) <= _BROKEN_SHARE * len(self.wrong):
                 return
-        if len(lost) and any(each >= 0 for each in stayed.values()):
+        if missing.is_scattered and any(each >= 0 for each in stayed.values()):
+            lost = missing.inputs
             yield from self._tested([Affected("overwritten", lost[it]) for it in by_value(self.places.partition[lost])])
 
     def by_stale_rows(self) -> Iterator[Explanation]:
         """A count that is too low is always an earlier one, so the missing updates must be those of a fault."""
-        if (stayed := self._stayed(_prefixes)) is None:
+        if (stayed := self._stayed(_prefixes)) is None or (missing := self._behind(stayed)) is None:
             return
-        lost, runs = self._behind(stayed)
+        if self._are_ranges(missing) and self._are_at_faults(missing.ranges):
+            rest = np.setdiff1d(self.state.replay.everything, missing.inputs, assume_unique=True)
+            yield from self._tested([Affected("unwritten", each) for each in missing.ranges], rest)
+
+    def _are_ranges(self, missing: _Missing) -> bool:
+        """Whether there is about one range for each fault and partition, or there are far fewer than by chance."""
+        faults = len(stretches.of_faults(self.facts)) or 1
+        partitions = len(np.unique(self.places.partition[missing.inputs]))
+        return len(missing.ranges) <= 1.5 * faults * partitions or missing.is_clustered
+
+    def _are_at_faults(self, ranges: Sequence[Choice]) -> bool:
         faults, due = stretches.of_faults(self.facts), stretches.due(self.facts, self.places.number)
-        if runs and all(any(it.distance(due[each[0]], due[each[-1]]) <= 0 for it in faults) for each in runs):
-            rest = np.setdiff1d(self.state.replay.everything, lost, assume_unique=True)
-            yield from self._tested([Affected("unwritten", each) for each in runs], rest)
+        return all(any(it.distance(due[each[0]], due[each[-1]]) <= 0 for it in faults) for each in ranges)
 
     def _stayed(self, choices: Callable[[Choice, int], Iterable[Choice]]) -> dict[Key, int] | None:
         """Return the last input of a choice that gives each wrong key its output, or -1; None if few keys have one."""
@@ -190,21 +222,25 @@ class _Search:
                 return None
         return found
 
-    def _behind(self, stayed: Mapping[Key, int]) -> tuple[Choice, list[Choice]]:
-        """Return the inputs behind those that have stayed, and their ranges unless they are scattered."""
-        state = self.state
+    def _behind(self, stayed: Mapping[Key, int]) -> _Missing | None:
+        """Return the inputs behind those that have stayed; None if most wrong keys have none."""
+        state, partition = self.state, self.places.partition
         later = {key: own for key, last in stayed.items() if len(own := (it := state.members(key))[it > last])}
         if 2 * len(later) < len(self.wrong):
-            return np.empty(0, dtype=np.int64), []
+            return None
         lost = np.unique(np.concatenate(list(later.values())))
-        of_partitions = [lost[each] for each in by_value(self.places.partition[lost])]
-        applied = [*self._last_of_right_keys(lost), *(it for key, it in stayed.items() if key in state.present)]
-        runs = [each for some in of_partitions for each in self._between(some, np.array(applied, dtype=np.int64))]
-        applied_amid_lost = sum(lost[0] < number < lost[-1] for number in applied)
-        ranges_by_chance = len(later) * applied_amid_lost / (len(later) + applied_amid_lost)  # in a random order
-        faults = len(stretches.of_faults(self.facts)) or 1
-        most = max(1.5 * faults * len(of_partitions), ranges_by_chance / _BELOW_CHANCE)
-        return lost, runs if len(runs) <= most else []
+        of_wrong_keys = [last for key, last in stayed.items() if key in state.present]
+        applied = np.array([*self._last_of_right_keys(lost), *of_wrong_keys], dtype=np.int64)
+        keys_in = Counter(number for inputs in later.values() for number in set(partition[inputs]))
+        ranges: list[Choice] = []
+        by_chance = 0.0
+        for own in (lost[each] for each in by_value(partition[lost])):
+            ranges += self._between(own, applied)
+            keys = keys_in[partition[own[0]]]
+            beside = applied[partition[applied] == partition[own[0]]]
+            amid = int(np.count_nonzero((own[0] < beside) & (beside < own[-1])))
+            by_chance += keys * (amid + 1) / (keys + amid)  # the mean number of runs in a random order
+        return _Missing(inputs=lost, keys=len(later), ranges=ranges, ranges_by_chance=by_chance)
 
     def _last_of_right_keys(self, lost: Choice) -> list[int]:
         """Return the inputs amid the lost ones that were applied: their right key would differ without them."""

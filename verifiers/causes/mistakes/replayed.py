@@ -78,12 +78,13 @@ def _behind_a_snapshot(run: Run, finding: Finding) -> Episode | None:
 
 
 def _has_outputs(run: Run, sink: str, inputs: InputRange) -> bool:
+    """Whether most of them have an output. The application may filter some."""
     index = run.facts.input_index(inputs.topic, inputs.partition)
     assert index is not None
     first = provenance.packed_place(index, inputs.first)
     last = provenance.packed_place(index, inputs.last)
     inside = (pc.field("topic") == sink) & (pc.field("input") >= first) & (pc.field("input") <= last)
-    return len(run.log.outputs.filter(inside)["input"].unique()) >= inputs.inputs
+    return 2 * len(run.log.outputs.filter(inside)["input"].unique()) > inputs.inputs
 
 
 def _lost_state(run: Run, finding: Finding) -> Episode | None:
