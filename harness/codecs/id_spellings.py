@@ -7,6 +7,7 @@
 
 Each order may come as hexadecimal digits, in Base64 or as bytes, also inside a key. A number may come as eight bytes.
 An id of 16 hexadecimal digits, or the last 16 of a longer one, may come as bytes, in Base64 or as a number of 64 bits.
+The text of any id, such as `c-17` or `Order:17001`, may come in Base64.
 The bytes do not say which order they have. So a text is changed only if it then has an id that was really sent.
 """
 
@@ -27,6 +28,9 @@ _IN_HEX = re.compile(r"(?i)(?<![0-9a-f])[0-9a-f]{8}(-?)(?:[0-9a-f]{4}\1){3}[0-9a
 _IN_BASE64 = re.compile(r"(?<![^:=\s\"'])[\w+/-]{21}[AQgw](?:==)?(?![\w+/=-])", re.ASCII)
 _LONG_IN_HEX = re.compile(r"(?i)(?<![0-9a-z])(?:[0-9a-f]{16}){1,2}(?![0-9a-z])")
 _LONG_IN_BASE64 = re.compile(r"[\w+/-]{11}=", re.ASCII)
+_TEXT_IN_BASE64 = re.compile(r"[\w+/-]{4,}={0,2}", re.ASCII)
+_MAY_BE_TOKEN = re.compile(r"(?=([0-9]{9}))")
+_ID_LENGTH_MIN = 3  # a shorter one is in other texts by chance
 _LONG_NUMBER = re.compile(r"-?[0-9]{10,20}")
 _MARKS_OF_BASE64 = {"+": "(?:[+-]|%2[Bb])", "/": "(?:[/_]|%2[Ff])"}
 _CHARACTERS_OF_A_TOKEN = 7
@@ -45,6 +49,7 @@ class IdSpellings:
 
     def __init__(self, sample_values: Collection[str], in_base64: Collection[str] = ()) -> None:
         self._as_sent = re.compile(f"(?=({'|'.join(map(_pattern_of_copies, in_base64))}))") if in_base64 else None
+        self._texts = {value for value in sample_values if len(value) >= _ID_LENGTH_MIN}
         self._numbers = {value for value in sample_values if value.isdecimal()}
         self._uuids = {_bytes_of(found[0]) for value in sample_values for found in _IN_HEX.finditer(value)}
         self._heads = {uuid.hex()[:_HEAD_DIGITS] for uuid in self._uuids}
@@ -62,6 +67,7 @@ class IdSpellings:
             return digits
         for found in self._as_sent.findall(text) if self._as_sent else ():
             text = text.replace(found, self._sent_id(found, tokens) or found)
+        text = self._known_text(text, tokens) or text
         if not (text.isascii() and text.isprintable()):
             for data in _encodings(text):
                 if spelled := self._number(data, tokens) or self._with_uuid_of_bytes(data, tokens):
@@ -79,6 +85,18 @@ class IdSpellings:
             if has_token or digits in self._longs:
                 return digits
         return ""
+
+    def _known_text(self, spelled: str, tokens: Container[int]) -> str:
+        """Return the text with a known id that a whole text spells in Base64; nothing for any other text."""
+        if spelled.isdecimal() or spelled in self._texts or not _TEXT_IN_BASE64.fullmatch(spelled):
+            return ""
+        try:
+            text = base64.urlsafe_b64decode(f"{spelled}==").decode("ascii")
+        except ValueError:
+            return ""
+        has_token = any(int(digits) in tokens for digits in _MAY_BE_TOKEN.findall(text))
+        is_known = has_token or any(value in text for value in self._texts)
+        return text if is_known and text.isprintable() else ""
 
     def _sent_id(self, spelled: str, tokens: Container[int]) -> str:
         data = base64.urlsafe_b64decode(f"{unquote(spelled)}==")

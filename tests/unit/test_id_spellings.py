@@ -60,6 +60,13 @@ def test_a_number_in_eight_bytes(tmp_path, order):
     assert service.verdict(drops_one_and_repeats_another) == LOST_AND_REPEATED
 
 
+@pytest.mark.parametrize("given", ["c-17", 17001, DRAWN])
+@pytest.mark.parametrize("prefix", ["", "Order:"])
+def test_the_text_of_an_id_in_base64(tmp_path, given, prefix):
+    service = service_that_stores(tmp_path, given, lambda sent: base64.b64encode(f"{prefix}{sent}".encode()).decode())
+    assert service.verdict(drops_one_and_repeats_another) == LOST_AND_REPEATED
+
+
 def test_rows_whose_unique_column_is_null_are_not_one_row(tmp_path):
     service = service_that_stores(tmp_path, DRAWN, str, "ref, cents int, refund text UNIQUE")
     assert service.verdict(drops_one_and_repeats_another) == LOST_AND_REPEATED
@@ -68,7 +75,7 @@ def test_rows_whose_unique_column_is_null_are_not_one_row(tmp_path):
 def test_what_was_never_sent_stays_as_it_is():
     spellings = IdSpellings([DRAWN])
     unsent = of_java(uuid.UUID(DRAWN[:-9] + "400000016").bytes)
-    for text in (unsent.hex(), unsent.decode("latin-1"), str(uuid.uuid4()), "A" * 22, "\0" * 8, "Zoë"):
+    for text in (unsent.hex(), unsent.decode("latin-1"), str(uuid.uuid4()), "A" * 22, "Yy0xNw==", "\0" * 8, "Zoë"):
         assert spellings.usual(text, range(400_000_000, 400_000_016)) == text
 
 
