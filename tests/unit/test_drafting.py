@@ -326,6 +326,19 @@ def test_an_effect_of_the_samples_that_comes_among_those_of_the_copies_is_late(r
     assert fit.has_late_original(original, renaming, [Written(name="events", items=records)]) == is_late
 
 
+def test_a_list_of_all_ids_that_the_copies_extend_is_not_late():
+    steps = [Step(source="orders", record=record) for record in ORDERS[:2]]
+    renaming = Renaming(steps, [("orders", "value.id")], 400_000_000)
+    records = [*ORDERS[:2], *(renaming.copy(step, copy, {}) for copy in range(fit.COPIES) for step in steps)]
+
+    def seen(records):
+        row = {"name": "payments", "ids": json.dumps([record["value"]["id"] for record in records])}
+        return [Written(name="seen", items=[row], is_table=True, key=("name",))]
+
+    original = fit.Original(before=seen([]), after=seen(ORDERS[:2]), began_s=time.time())
+    assert not fit.has_late_original(original, renaming, seen(records))
+
+
 def test_an_id_in_angle_brackets_is_no_xml():
     assert list_fields({"key": "<m17@example.com>"}) == [("key", "<m17@example.com>")]
 

@@ -8,7 +8,7 @@ from decimal import Decimal
 from glob import escape
 
 from onceproof.harness.episodes import shared
-from onceproof.harness.episodes.effect import LINKS, Effect, field_of, serialize, unmarked
+from onceproof.harness.episodes.effect import GENERATED_ID, LINKS, Effect, field_of, serialize, unmarked
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.renaming import Renaming
@@ -73,10 +73,16 @@ def of_copies(original: Original, renaming: Renaming, before: Look, after: Look,
 def has_late_original(original: Original, renaming: Renaming, after: Look) -> bool:
     """Return whether effects with the samples' own ids have appeared while the first copies were sent."""
     reader = EffectReader(renaming, original.before, Promises(), began_s=original.began_s)
-    known = {effect.without_amounts() for effect in reader.read(original.after, COPIES).shared}
-    new = {effect.without_amounts() for effect in reader.read(after, COPIES).shared} - known
+    known = set(map(_untouched_by_copies, reader.read(original.after, COPIES).shared))
+    new = set(map(_untouched_by_copies, reader.read(after, COPIES).shared)) - known
     ids = {value for value in renaming.values if len(value) >= _ID_LENGTH_MIN}
-    return any(not ids.isdisjoint(effect.cells.values()) for effect in new)
+    return any(text in ids for _, cells in new for _, text in cells)
+
+
+def _untouched_by_copies(effect: Effect) -> tuple[str, frozenset[tuple[str, str]]]:
+    """Return the output and the fields of a shared effect, without what copies add to it: amounts and further ids."""
+    cells = effect.without_amounts().cells
+    return effect.output, frozenset((field_of(path), text) for path, text in cells.items() if GENERATED_ID not in text)
 
 
 def _repeats_keys(records: Collection[Mapping[str, object]]) -> bool:
