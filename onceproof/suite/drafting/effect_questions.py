@@ -97,7 +97,8 @@ def of_giving_up(seen: Observation) -> Iterator[Question]:
     if experiment.refusal:
         text = (
             f"The program failed on each copy of the samples with new ids ({experiment.refusal:.300}). If an id must "
-            f"exist first, add a sample that creates it; otherwise {_QUERY}."
+            "exist first, add a sample that creates it. If the program ends when it has read all inputs, remove this "
+            f"question, since a run starts it again. Otherwise, {_QUERY}."
         )
         yield Question(name="rename", text=text, if_yes=None, if_no=None)
     else:

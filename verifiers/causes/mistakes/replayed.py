@@ -48,7 +48,7 @@ def _episode(run: Run, finding: Finding, *, happened: Collection[Happened]) -> E
 
 
 def _forgotten(run: Run, finding: Finding) -> Episode | None:
-    """A state that begins anew at each restart gives most of a finding, and little else."""
+    """A state that begins anew at each restart changes the outputs of most of a finding, and little else."""
     numbers = [each.get("number") for each in finding.samples]
     if (
         not isinstance(run.facts, Tables)
@@ -58,8 +58,8 @@ def _forgotten(run: Run, finding: Finding) -> Episode | None:
         return None
     start = stretches.restarts(run.facts)[0]
     text = (
-        "State was lost at a restart: the model gives the same outputs if it forgets all earlier inputs at each "
-        "restart."
+        "State was lost at a restart, wholly or since its last snapshot: the wrong outputs are those that depend on "
+        "earlier inputs."
     )
     return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
 
