@@ -11,6 +11,7 @@ However it was found, a hypothesis counts only if the whole model, replayed unde
 rows, and leaves the right ones alone.
 """
 
+import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -32,9 +33,8 @@ _SINGLES_MAX = 200_000  # choices of one input in one question
 _PROBED_KEYS = 16
 _SEARCHES_MAX = 3
 _TOTAL = re.compile(r"\b(sum|count|avg)\s*\(", re.IGNORECASE)
-# Shares of the number of ranges that a random order of the inputs gives. Between them, neither cause is named.
-_CLUSTERED_SHARE = 2 / 3
-_SCATTERED_SHARE = 0.85
+_CLUSTERED_SHARE = 2 / 3  # of the number of ranges that a random order of the inputs gives
+_SCATTERED_DEVIATIONS = 2  # so far below that number, ranges may still be chance
 _BROKEN_SHARE = 0.1  # the ends of a range are not exact where inputs leave no trace
 
 
@@ -54,12 +54,16 @@ class Explanation(NamedTuple):
 
 
 class _Missing(NamedTuple):
-    """The `inputs` behind those that have stayed, how many `keys` they have, and the `ranges` that they form."""
+    """The `inputs` behind those that have stayed, how many `keys` they have, and the `ranges` that they form.
+
+    They may be neither clustered nor scattered, and then show no cause.
+    """
 
     inputs: Choice
     keys: int
     ranges: list[Choice]
     ranges_by_chance: float
+    variance: float
 
     @property
     def is_clustered(self) -> bool:
@@ -67,7 +71,7 @@ class _Missing(NamedTuple):
 
     @property
     def is_scattered(self) -> bool:
-        return len(self.ranges) >= _SCATTERED_SHARE * self.ranges_by_chance
+        return len(self.ranges) >= self.ranges_by_chance - _SCATTERED_DEVIATIONS * math.sqrt(self.variance)
 
 
 def eras(facts: Facts, places: Places) -> list[Choice]:
@@ -233,14 +237,15 @@ class _Search:
         applied = np.array([*self._last_of_right_keys(lost), *of_wrong_keys], dtype=np.int64)
         keys_in = Counter(number for inputs in later.values() for number in set(partition[inputs]))
         ranges: list[Choice] = []
-        by_chance = 0.0
+        by_chance = variance = 0.0
         for own in (lost[each] for each in by_value(partition[lost])):
             ranges += self._between(own, applied)
             keys = keys_in[partition[own[0]]]
             beside = applied[partition[applied] == partition[own[0]]]
             amid = int(np.count_nonzero((own[0] < beside) & (beside < own[-1])))
             by_chance += keys * (amid + 1) / (keys + amid)  # the mean number of runs in a random order
-        return _Missing(inputs=lost, keys=len(later), ranges=ranges, ranges_by_chance=by_chance)
+            variance += (keys * amid) ** 2 / (keys + amid) ** 3
+        return _Missing(inputs=lost, keys=len(later), ranges=ranges, ranges_by_chance=by_chance, variance=variance)
 
     def _last_of_right_keys(self, lost: Choice) -> list[int]:
         """Return the inputs amid the lost ones that were applied: their right key would differ without them."""
