@@ -47,8 +47,10 @@ def test_a_position_in_the_old_topic_is_not_reset_by_luck(chaos, arguments, head
     raw = {
         "name": "assigned",
         "about": "A test.",
-        "app": {"command": command, "env": env, "assignment": "fixed"},
-        "workload": {"name": "copy", "workers": 1, "records": 3_000, "records_per_s": 500},
+        "app": {"command": command, "env": env, "assignment": "fixed", "ready": "reading"},
+        "outputs": {"output": {"input": "json: $.number", "each": "1"}},
+        "model": {"sql": "SELECT number, key, value FROM inputs"},
+        "workload": {"workers": 1, "records": 3_000, "records_per_s": 500},
         "faults": [{"name": "recreate-topic", "at_s": 4, "lasts_s": 2}],
     }
     results = chaos.run(scenario.parse(raw, where="test"))
