@@ -32,6 +32,8 @@ def test_contract(chaos_clusters: Any, name: str, client: str, version: str) -> 
 def test_flush_reports_a_fatal_error_that_the_binding_has_lost(chaos_clusters):
     with party(cluster_of(chaos_clusters, BROKERS[0]), "librdkafka") as one:
         fenced = one.writer()
+        one.sent(fenced)  # the hook that records the first call of a function cannot run while an exception is set
+        fenced.commit()
         one.writer()
         fenced.begin()
         fenced.send(one.name, 0, b"k", b"v", b"")
