@@ -38,7 +38,8 @@ from onceproof.faults.outputs._outputs import OutputFaultSpec
 from onceproof.faults.requests._requests import progress_api
 from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario, Sink
 from onceproof.harness.context.store import Disturbance, Locking
-from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
+from onceproof.harness.record.events import Assigned, Noted, Outcome, RequestDropped
+from onceproof.harness.record.events.of_faults import AWAITS_WRITE, WRITE_CAME
 
 _AUTO_COMMIT_S, _INTERVAL_MAX_S, _MARGIN_S = 5.0, 65.0, 1.0
 _OVERTAKEN_S, _SIGNALLED_S, _GRACE_S = 1.0, 1.0, 3.0
@@ -95,6 +96,7 @@ class HoldOutputs:
 
     def inject(self, context: FaultContext, fault: PlannedFault[HoldOutputsSpec]) -> Recovery:
         """Begin to follow the history."""
+        context.note(Noted(fault=fault.id, what=AWAITS_WRITE))
         return Recovery(context, fault)
 
     @then_recovers
@@ -106,6 +108,7 @@ class HoldOutputs:
         interval_s = _commit_interval_s(recovery) if spec.action == "SIGKILL" and has_offsets else 0.0
         disturbed = _hold(recovery, sinks)
         missing = disturbed.await_write()
+        context.note(Noted(fault=fault.id, what=WRITE_CAME))
         unheld = not _holdable(sinks)
         if unheld:
             recovery.says = f"{spec.action} around a commit, since {spec.output or 'the outputs'} cannot be held"

@@ -4,6 +4,8 @@
     any other load    it slows down when the fault hits, and rests when the application has recovered. The outputs of
                       that moment are kept, and the verdict compares them too
 
+A fault that holds a write hits when that comes, so the write has as many inputs as any other.
+
 A generated load rests as well if it has too few keys for its faults, or if its last inputs may be sent again
 (`event_time`). The load of a known bug stays as its scenario says, and so does one with `rests = false`.
 """
@@ -26,9 +28,11 @@ from onceproof.harness.record.events import (
     FaultHealed,
     FaultInjected,
     LoadRested,
+    Noted,
     Sent,
     Stalled,
 )
+from onceproof.harness.record.events.of_faults import AWAITS_WRITE, WRITE_CAME
 from onceproof.harness.record.tables import RESTED, write_rows
 
 _RETIRED_SHARE = 0.75  # of the keys; the others stay alive, so that their state must survive every fault
@@ -78,9 +82,11 @@ class LossTraces:
 
     def _on_event(self, event: Event) -> None:
         processes = self._context.workers.processes
-        if self._rests and isinstance(event, FaultInjected):
+        has_write_come = isinstance(event, Noted) and event.what == WRITE_CAME
+        hits_at_once = isinstance(event, FaultInjected) and not self._awaits_write(event.fault)
+        if self._rests and (hits_at_once or has_write_come):
             processes.trickle_load(trickles=True)
-        hits = isinstance(event, FaultBegins | FaultInjected | FaultHealed | Exited)
+        hits = has_write_come or isinstance(event, FaultBegins | FaultInjected | FaultHealed | Exited)
         if self._retires and (hits or isinstance(event, Sent)):
             for fault, left in list(self._left.items()):
                 count = min(left, max(1, round(left * (_AT_AN_EVENT if hits else _EACH_SECOND))))
@@ -88,6 +94,9 @@ class LossTraces:
                     self._left[fault] = left - count
                     for each in self._streams:
                         processes.change_load(fault, each.name, "retire-keys", count=count)
+
+    def _awaits_write(self, fault: str) -> bool:
+        return self._context.history.events().first(Noted, fault=fault, what=AWAITS_WRITE) is not None
 
     def _rest(self, fault: str) -> None:
         from onceproof.run.state_watch import StateWatch

@@ -241,6 +241,31 @@ def rest_after_a_fault(run: RunData) -> Expected:
     return {}
 
 
+def _hold_during_commit_of(run: RunData, number: int) -> None:
+    """Let the writes be held at the moment at which an input is committed."""
+    [sent] = (each for each in loads.inputs(run) if each["number"] == number)
+    commits = (each for each in run.events if each["event"] == "outcome" and each["type"] == "ok")
+    at = next(it["at"] for it in commits if sent["offset"] in range(*it["sources"].get(str(sent["partition"]), [0])))
+    held = {"event": "outputs-disturbed", "source": "nemesis", "fault": loads.FAULT, "mode": "held"}
+    run.events.append({**held, "outputs": ["output"], "since": at, "reached": at, "at": at})
+
+
+@last_values(unknown=_OVERWRITTEN)
+def commit_during_a_hold_overwritten(run: RunData) -> Expected:
+    """Nothing is asserted: other inputs of the fault show, but not those that were committed while writes were held."""
+    _rest_after_a_short_fault(run)
+    _hold_during_commit_of(run, 0)
+    return {}
+
+
+@last_values()
+def commit_during_a_hold_shows(run: RunData) -> Expected:
+    """Harmless: an input that was committed while the writes were held is the last one before the rest."""
+    _rest_after_a_short_fault(run)
+    _hold_during_commit_of(run, _IN_FLIGHT - 1)
+    return {}
+
+
 @last_values()
 def wrong_at_a_rest_and_right_at_the_end(run: RunData) -> Expected:
     """At a rest a key lacks its last update, and a later input of its partition is there. The end is right."""

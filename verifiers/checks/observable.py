@@ -7,7 +7,8 @@ filters out is not, and neither is an update that a later one overwrites before 
     a=1  [fault: a=2  b=3]  a=4             without them, b differs
 
 Each fault's stretch (`stretches`) must have an observable input at the first moment after it at which the state is
-compared (`moments`). If the inputs that were in flight when it hit had an effect, that must still be there.
+compared (`moments`). If the inputs that were in flight when it hit had an effect, that must still be there. So must
+that of the inputs that a process committed last while its writes were held.
 """
 
 from collections.abc import Sequence
@@ -19,11 +20,12 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.pipelines.pipeline import Pipeline
+from onceproof.harness.record.events import Outcome, OutputsDisturbed
 from onceproof.harness.record.results import OBSERVABLE
 from onceproof.verifiers.evidence import model_rows, moments, observable, repeated_ids, stretches, suspects
 from onceproof.verifiers.evidence.check import Check, Judged, Limit, Need, Reason, Tables, counted
 from onceproof.verifiers.evidence.moments import Moment
-from onceproof.verifiers.evidence.replay import Choice, NotReplayable
+from onceproof.verifiers.evidence.replay import Choice, NotReplayable, Places
 from onceproof.verifiers.evidence.stretches import Stretch
 from onceproof.verifiers.spark.frames import integers
 
@@ -114,7 +116,8 @@ def _look(tables: Tables, moment: Moment, faults: Sequence[Stretch], blind: dict
     in_flight = [_between(due, each.first, each.injected) for each in faults]
     changes, count = observable.changed_rows(moment, in_flight, counting=moment.rested is None)
     for stretch, early, changed in zip(faults, in_flight, changes, strict=True):
-        if not changed and observable.had_effect(moment, early):
+        committed = _committed_while_held(tables, moment.state.replay.places, stretch.fault)
+        if (not changed and observable.had_effect(moment, early)) or _is_overwritten(moment, committed):
             blind[stretch] = _OVERWRITTEN
         elif (
             changed
@@ -122,6 +125,28 @@ def _look(tables: Tables, moment: Moment, faults: Sequence[Stretch], blind: dict
         ):
             del blind[stretch]
     return count
+
+
+def _committed_while_held(tables: Tables, places: Places, fault: str) -> Choice:
+    """Return the inputs of each process's last commit while writes were held. One that commits first has lost them."""
+    last_commits = {
+        (commit.source, commit.incarnation): commit
+        for held in tables.events.of(OutputsDisturbed, fault=fault, mode="held")
+        for commit in tables.events.of(Outcome, type="ok")
+        if held.since <= commit.at <= held.at
+    }
+    is_committed = np.zeros(len(places.number), dtype=bool)
+    for commit in last_commits.values():
+        for partition, (first, end) in commit.sources.items():
+            is_committed |= (places.partition == int(partition)) & (first <= places.offset) & (places.offset < end)
+    return np.flatnonzero(is_committed)
+
+
+def _is_overwritten(moment: Moment, inputs: Choice) -> bool:
+    if not len(inputs):
+        return False
+    [changed], _ = observable.changed_rows(moment, [inputs], counting=False)
+    return not changed and observable.had_effect(moment, inputs)
 
 
 def _vacuous(stretch: Stretch, why: str) -> Reason:
