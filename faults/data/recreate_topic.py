@@ -41,7 +41,7 @@ from onceproof.harness.context.fault import (
     until_none,
 )
 from onceproof.harness.model.plans import topic_changes
-from onceproof.harness.record.events import Noted, Spawned, TopicRecreated
+from onceproof.harness.record.events import Noted, Started, TopicRecreated
 
 _DEADLINE_S = 30.0
 _STAYED_SHORTER = "stayed-shorter"
@@ -179,7 +179,7 @@ def _await_longer(context: FaultContext, recreated: TopicRecreated) -> None:
     def shorter() -> str:
         return f"{missing:,} records fewer" if (missing := sum(lacking())) else ""
 
-    old_topic_filled_s = recreated.at - context.history.events().of(Spawned)[0].at
+    old_topic_filled_s = recreated.at - context.history.events().of(Started)[0].at
     deadline_s = old_topic_filled_s + _DEADLINE_S
     with suppress(DeadlineError):  # a partition may get no further input
         until_none("the new topic to outgrow the old one", shorter, deadline_s=deadline_s, abort=context.check_aborted)
