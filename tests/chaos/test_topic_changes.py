@@ -24,9 +24,16 @@ def test_what_is_skipped_of_a_new_topic_is_lost(chaos):
     [lost], recreated = results.findings, StoredRun(run.folder).events.first(TopicRecreated)
     sent = {row["number"]: row for part in run.folder.glob("ledger/sent-*") for row in pq.read_table(part).to_pylist()}
     missing = set(sent) - set(pq.read_table(run.folder / "tables/outputs.parquet")["number"].to_pylist())
-    assert lost.count == len(missing) and min(missing) >= recreated.first_number
+    assert lost.count == len(missing)
+    assert sum(number >= recreated.first_number for number in missing) > sum(recreated.ends)
+    of_old_topic = [row for number, row in sent.items() if number < recreated.first_number]
+    copied = [row for row in of_old_topic if row["number"] not in missing]
+    began_at = {row["partition"]: row["offset"] for row in sorted(copied, key=lambda row: -row["offset"])}
+    for row in of_old_topic:  # `latest` also skips what comes before a worker's first fetch
+        assert (row["number"] in missing) == (row["offset"] < began_at[row["partition"]])
     for sample in lost.samples:
-        place = sent[sample["number"]]["partition"], sent[sample["number"]]["offset"], recreated.new_id
+        topic_id = recreated.new_id if sample["number"] >= recreated.first_number else recreated.old_id
+        place = sent[sample["number"]]["partition"], sent[sample["number"]]["offset"], topic_id
         assert (sample["partition"], sample["offset"], sample["topic_id"]) == place
     for number, sample in sent.items():
         if (sample["partition"], sample["offset"]) == (lost.samples[0]["partition"], lost.samples[0]["offset"]):
