@@ -116,8 +116,9 @@ def _look(tables: Tables, moment: Moment, faults: Sequence[Stretch], blind: dict
     in_flight = [_between(due, each.first, each.injected) for each in faults]
     changes, count = observable.changed_rows(moment, in_flight, counting=moment.rested is None)
     for stretch, early, changed in zip(faults, in_flight, changes, strict=True):
+        is_early_overwritten = not changed and observable.had_effect(moment, early)
         committed = _committed_while_held(tables, moment.state.replay.places, stretch.fault)
-        if (not changed and observable.had_effect(moment, early)) or _is_overwritten(moment, committed):
+        if is_early_overwritten or _is_overwritten(moment, committed):
             blind[stretch] = _OVERWRITTEN
         elif (
             changed
@@ -130,7 +131,7 @@ def _look(tables: Tables, moment: Moment, faults: Sequence[Stretch], blind: dict
 def _committed_while_held(tables: Tables, places: Places, fault: str) -> Choice:
     """Return the inputs of each process's last commit while writes were held. One that commits first has lost them."""
     last_commits = {
-        (commit.source, commit.incarnation): commit
+        commit.process: commit
         for held in tables.events.of(OutputsDisturbed, fault=fault, mode="held")
         for commit in tables.events.of(Outcome, type="ok")
         if held.since <= commit.at <= held.at
