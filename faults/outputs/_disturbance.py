@@ -8,7 +8,8 @@ from onceproof.faults._recovery import Recovery
 from onceproof.harness.context.fault import HarnessError, Sink
 from onceproof.harness.context.store import Disturbable, Disturbance
 from onceproof.harness.model.stores.store_traits import Mode
-from onceproof.harness.record.events import OutputsDisturbed
+from onceproof.harness.record.events import Noted, OutputsDisturbed
+from onceproof.harness.record.events.of_faults import WRITE_AWAITED
 
 
 class Disturbed:
@@ -49,7 +50,10 @@ class Disturbed:
     def await_write(self) -> str | None:
         """Wait until a write has met one of them. Return a message if none does."""
         recovery = self._recovery
-        if not recovery.until(lambda: any(each.reached() for each in self._disturbances), recovery.patience_s):
+        has_come = recovery.until(lambda: any(each.reached() for each in self._disturbances), recovery.patience_s)
+        if self._mode == "held":
+            recovery.context.note(Noted(fault=recovery.id, what=WRITE_AWAITED))
+        if not has_come:
             how = " in a way whose response could be lost" if self._mode == "answer-lost" else ""
             return f"nothing was written to {', '.join(self._outputs)} within {recovery.patience_s:.0f} s{how}"
         self._reached_at = time.monotonic()

@@ -36,10 +36,18 @@ from onceproof.faults._recovery import Recovery, not_fired, then_recovers
 from onceproof.faults.outputs._disturbance import Disturbed
 from onceproof.faults.outputs._outputs import OutputFaultSpec
 from onceproof.faults.requests._requests import progress_api
-from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario, Sink
+from onceproof.harness.context.fault import (
+    Case,
+    FaultContext,
+    FaultTraits,
+    Observed,
+    Pipeline,
+    PlannedFault,
+    Scenario,
+    Sink,
+)
 from onceproof.harness.context.store import Disturbance, Locking
-from onceproof.harness.record.events import Assigned, Noted, Outcome, RequestDropped
-from onceproof.harness.record.events.of_faults import AWAITS_WRITE, WRITE_CAME
+from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
 
 _AUTO_COMMIT_S, _INTERVAL_MAX_S, _MARGIN_S = 5.0, 65.0, 1.0
 _OVERTAKEN_S, _SIGNALLED_S, _GRACE_S = 1.0, 1.0, 3.0
@@ -70,6 +78,10 @@ class HoldOutputs:
     needs: ClassVar = frozenset({"links"})
     missing = staticmethod(not_fired)
 
+    def traits(self, _spec: HoldOutputsSpec, /) -> FaultTraits:
+        """Nothing happens before a write comes."""
+        return FaultTraits(holds_write=True)
+
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield the holds of each output. An application that may lose its inputs may commit them first."""
 
@@ -96,7 +108,6 @@ class HoldOutputs:
 
     def inject(self, context: FaultContext, fault: PlannedFault[HoldOutputsSpec]) -> Recovery:
         """Begin to follow the history."""
-        context.note(Noted(fault=fault.id, what=AWAITS_WRITE))
         return Recovery(context, fault)
 
     @then_recovers
@@ -108,7 +119,6 @@ class HoldOutputs:
         interval_s = _commit_interval_s(recovery) if spec.action == "SIGKILL" and has_offsets else 0.0
         disturbed = _hold(recovery, sinks)
         missing = disturbed.await_write()
-        context.note(Noted(fault=fault.id, what=WRITE_CAME))
         unheld = not _holdable(sinks)
         if unheld:
             recovery.says = f"{spec.action} around a commit, since {spec.output or 'the outputs'} cannot be held"

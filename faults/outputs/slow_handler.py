@@ -20,7 +20,16 @@ from onceproof.faults._cases import for_outputs, plan
 from onceproof.faults._recovery import Recovery, not_fired, then_recovers
 from onceproof.faults.outputs._disturbance import Disturbed
 from onceproof.faults.outputs._outputs import OutputFaultSpec
-from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario, Sink
+from onceproof.harness.context.fault import (
+    Case,
+    FaultContext,
+    FaultTraits,
+    Observed,
+    Pipeline,
+    PlannedFault,
+    Scenario,
+    Sink,
+)
 from onceproof.harness.record.events import Assigned
 
 _AWAITED_MAX_S = 30.0
@@ -57,6 +66,10 @@ class SlowHandler:
     params: ClassVar = SlowHandlerSpec
     needs: ClassVar = frozenset({"links"})
     missing = staticmethod(not_fired)
+
+    def traits(self, _spec: SlowHandlerSpec, /) -> FaultTraits:
+        """Nothing happens before a write comes."""
+        return FaultTraits(holds_write=True)
 
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a plan for each output at which a member of a consumer group can be stuck."""

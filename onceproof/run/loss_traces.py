@@ -32,7 +32,7 @@ from onceproof.harness.record.events import (
     Sent,
     Stalled,
 )
-from onceproof.harness.record.events.of_faults import AWAITS_WRITE, WRITE_CAME
+from onceproof.harness.record.events.of_faults import WRITE_AWAITED
 from onceproof.harness.record.tables import RESTED, write_rows
 
 _RETIRED_SHARE = 0.75  # of the keys; the others stay alive, so that their state must survive every fault
@@ -56,6 +56,7 @@ class LossTraces:
         kept = not ageing.expiring(scenario.cluster.aged, pipeline)
         may_rest = applies and any(scenario.loads[each.name].rests for each in self._streams)
         self._rests = may_rest and not self._retires and expectation.of_state and not pipeline.read_after_stop and kept
+        self._holding = {each.id for each in context.plan.faults if each.traits.holds_write}
         self._left: dict[str, int] = {}  # of each fault that is under way, the keys that it may still retire
         self._resting, self._wanted = threading.Lock(), threading.Event()
         self._rested = 0
@@ -82,8 +83,8 @@ class LossTraces:
 
     def _on_event(self, event: Event) -> None:
         processes = self._context.workers.processes
-        has_write_come = isinstance(event, Noted) and event.what == WRITE_CAME
-        hits_at_once = isinstance(event, FaultInjected) and not self._awaits_write(event.fault)
+        has_write_come = isinstance(event, Noted) and event.what == WRITE_AWAITED
+        hits_at_once = isinstance(event, FaultInjected) and event.fault not in self._holding
         if self._rests and (hits_at_once or has_write_come):
             processes.trickle_load(trickles=True)
         hits = has_write_come or isinstance(event, FaultBegins | FaultInjected | FaultHealed | Exited)
@@ -94,9 +95,6 @@ class LossTraces:
                     self._left[fault] = left - count
                     for each in self._streams:
                         processes.change_load(fault, each.name, "retire-keys", count=count)
-
-    def _awaits_write(self, fault: str) -> bool:
-        return self._context.history.events().first(Noted, fault=fault, what=AWAITS_WRITE) is not None
 
     def _rest(self, fault: str) -> None:
         from onceproof.run.state_watch import StateWatch

@@ -35,6 +35,7 @@ class FaultTraits(Strict):
     - `one_worker`: it takes all requests between brokers for those of the run's only worker.
     - `stops_commits`: no transaction can be committed while it lasts.
     - `refuses_writes`: the output that its `FaultTarget` has as `role` refuses writes while it lasts.
+    - `holds_write`: it hits only when a write comes, and holds that write.
     - `kills`: the node that it is aimed at is killed.
     - `breaks_producers`: the generator's producer may fail for good, and is then replaced.
     - `moves_offsets`: an offset may be gone afterwards, or belong to another record.
@@ -60,6 +61,7 @@ class FaultTraits(Strict):
     one_worker: bool = False
     stops_commits: bool = False
     refuses_writes: bool = False
+    holds_write: bool = False
     kills: bool = False
     breaks_producers: bool = False
     moves_offsets: bool = False

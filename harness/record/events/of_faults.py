@@ -175,8 +175,7 @@ EPISODES_DIFFER = "episodes-differ"  # noted when they do so after a fault, with
 WAIT_CUT_SHORT = "wait-cut-short"  # noted when a run ends with differences that need more patience than `rested_s`
 # Noted whenever the number of differing `episodes` changes, with the last fault that has begun, or an empty one.
 EPISODES_SEEN = "episodes-seen"
-AWAITS_WRITE = "awaits-write"  # noted before a fault is injected that hits only when a write comes
-WRITE_CAME = "write-came"
+WRITE_AWAITED = "write-awaited"  # noted when a fault has got a write to hold, or waits no longer for one
 TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few brokers for any write
 
 
