@@ -49,7 +49,8 @@ def of_swaps(swaps: Iterable[Swap], standard: Standard, promises: Promises) -> I
         further = f" (as does that of {words.listed(other_pairs)})" if other_pairs else ""
         yield (
             f"nothing keeps samples {first.pair.name} in order, and their result depends on the order{further}. "
-            f'If that is a bug, set "{first.pair.name}" = "same-end" in [episodes.pairs], and otherwise "either-end". '
+            f'If both orders must give the same result, set "{first.pair.name}" = "same-end" in [episodes.pairs]. '
+            f'If each order may have its own result, set it to "either-end". '
             f"With the samples swapped, the difference is {words.example(first.differences[0])}"
         )
 

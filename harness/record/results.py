@@ -360,8 +360,10 @@ class Results:
     @property
     def verdict_line(self) -> str:
         """The `headline` as it is shown. It calls a weaker guarantee a promise, and names the outputs that have it."""
-        weaker = self.weaker_guarantees
-        return self._in_a_line([f"promised: {', '.join(weaker)}"] if weaker else [])
+        promises = self.weaker_guarantees
+        if promises and "exactly-once" in self.guarantees.values():
+            promises.append("otherwise exactly-once")
+        return self._in_a_line([f"promised: {', '.join(promises)}"] if promises else [])
 
     def _in_a_line(self, weaker_guarantees: Sequence[str]) -> str:
         word: str = self.verdict

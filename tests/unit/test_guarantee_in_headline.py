@@ -40,10 +40,22 @@ def headline(loaded):
         (AT_LEAST, {"a": {}, "b": {}}, "valid (promised: at-least-once)"),
         (ONCE, {"a": AT_LEAST, "b": AT_LEAST}, "valid (promised: at-least-once)"),
         (AT_LEAST, {"a": ONCE, "b": ONCE}, "valid"),
-        (ONCE, {"a": AT_LEAST, "b": {}}, "valid (promised: at-least-once for a)"),
-        (AT_LEAST, {"a": ONCE, "b": {}, "c": {}}, "valid (promised: at-least-once for b and c)"),
-        (AT_LEAST, {"a": ONCE, "b": {}, "c": {}, "d": {}}, "valid (promised: at-least-once for 3 of 4 outputs)"),
-        (ONCE, {"a": AT_LEAST, "b": AT_MOST, "c": {}}, "valid (promised: at-least-once for a, at-most-once for b)"),
+        (ONCE, {"a": AT_LEAST, "b": {}}, "valid (promised: at-least-once for a, otherwise exactly-once)"),
+        (
+            AT_LEAST,
+            {"a": ONCE, "b": {}, "c": {}},
+            "valid (promised: at-least-once for b and c, otherwise exactly-once)",
+        ),
+        (
+            AT_LEAST,
+            {"a": ONCE, "b": {}, "c": {}, "d": {}},
+            "valid (promised: at-least-once for 3 of 4 outputs, otherwise exactly-once)",
+        ),
+        (
+            ONCE,
+            {"a": AT_LEAST, "b": AT_MOST, "c": {}},
+            "valid (promised: at-least-once for a, at-most-once for b, otherwise exactly-once)",
+        ),
     ],
 )
 def test_outputs_with_guarantees_of_their_own(app, outputs, says):
@@ -52,4 +64,4 @@ def test_outputs_with_guarantees_of_their_own(app, outputs, says):
 
 
 def test_services_with_guarantees_of_their_own():
-    assert headline(deployed.services("two")) == "valid (promised: at-least-once for parcels)"
+    assert headline(deployed.services("two")) == "valid (promised: at-least-once for parcels, otherwise exactly-once)"

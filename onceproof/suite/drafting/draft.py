@@ -253,7 +253,8 @@ def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
     standard, found = load.judge(promised)
     if found.differences:
         differences = counted(len(found.differences), "difference")
-        yield f"By this description, the trial has {differences}; {words.contrast(found.differences[0])}."
+        example = words.contrast(found.differences[0])
+        yield f"Without any fault, the outputs had {differences} from what is expected. For example, {example}."
     else:
         yield f"By this description, all {len(load.copies)} copies of your samples had the expected effects."
     tables = [output.name for output in load.last if output.is_table]

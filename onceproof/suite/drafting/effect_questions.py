@@ -22,7 +22,7 @@ from onceproof.suite.drafting.learned import Caused
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Question, Setting, together, waiver
 
-INDEPENDENT = (Setting(("episodes",), "independent", True),)
+INDEPENDENT = (Setting(("episodes",), "independent", True, "a run reports this as a bug"),)
 FIELDS_MAX = 4  # with more, it is no longer the same row with some fields changed
 DIFFERS_WITHOUT_FAULTS = "It differs between episodes without faults."
 _RACE = " Sent one at a time they were right, so this may be a race or a mistake in a batch."

@@ -23,14 +23,16 @@ _WAIVERS = ("effects", "waive")
 
 
 class Setting(NamedTuple):
-    """A key of a description, with the path of its table."""
+    """A key of a description, with the path of its table. `purpose` is for a key whose name does not tell it."""
 
     table: tuple[str, ...]
     key: str
     value: object
+    purpose: str = ""
 
     def __str__(self) -> str:
-        return f"{toml_key(self.key)} = {toml_value(self.value)} in [{'.'.join(map(toml_key, self.table))}]"
+        text = f"{toml_key(self.key)} = {toml_value(self.value)} in [{'.'.join(map(toml_key, self.table))}]"
+        return f"{text}, so that {self.purpose}" if self.purpose else text
 
 
 def waiver(name: str, reason: str) -> Setting:
@@ -112,7 +114,7 @@ class Answers:
         settings = question.if_unanswered if answer is None else question.if_yes if answer else question.if_no
         if settings is None:
             self.open.append(question)
-        for table, key, value in settings or ():
+        for table, key, value, _ in settings or ():
             if key not in tables.of(*table).keys:
                 tables.of(*table).set(key, value, "until you decide" if answer is None else "your answer")
 
