@@ -56,9 +56,9 @@ test-programs: setup browser
 
 # Skips the tests whose pass still holds. No part starts after MINUTES; PARTS has words of the parts' names.
 # SHARD=K/N runs the share of the Kth of N machines. RECORD=1 keeps the times by which these shares are cut.
-# With NO_SKIPS=1, a test that cannot run here fails.
+# With NO_SKIPS=1, a test that cannot run here fails. PASSES=FILE carries passes from one clone to the next.
 test-all: test-programs
-	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RECORD),--record) $(if $(NO_SKIPS),--no-skips) $(SEED_OPTION)
+	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RECORD),--record) $(if $(NO_SKIPS),--no-skips) $(if $(PASSES),--passes "$(PASSES)") $(SEED_OPTION)
 
 # The commit HEAD, in a work tree of its own. It is resumed as test-all is, and takes PARTS and MINUTES too.
 release-check:

@@ -1,6 +1,7 @@
 """Run all tests in parts, and keep the result of each part by commit (`make test-all`, `make release-check`).
 
     python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N] [--no-skips] [--record] [--release FOLDER]
+                          [--passes FILE]
 
 A part that has passed on this very code is not started again. Within a part, a test is left out if nothing that it used
 has changed since it passed (`tests/changed`). The files of tests with a cluster are parts too, but all of them run in
@@ -18,12 +19,15 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import nullcontext
 from pathlib import Path
 
 from onceproof.cli import values
 from onceproof.report.table import Table
 from tests import interrupts, live_runs
 from tests.changed import plugin
+from tests.changed.tree import RECORDED
+from tests.live import passes
 from tests.live.sessions import Sessions
 
 ROOT = Path(__file__).parents[1]
@@ -88,10 +92,11 @@ def code_name(root):
     def git(*words):
         return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True, timeout=60).stdout
 
-    new = [root / os.fsdecode(each) for each in git("ls-files", "-oz", "--exclude-standard").split(b"\0")]
-    changes = git("diff", "--binary", "HEAD", "--", ":!tests/durations.json", ":!tests/live/times.json") + b"".join(
-        bytes(each) + each.read_bytes() for each in new if each.is_file()
-    )
+    left_out = [f":!{path}" for path in RECORDED]
+    untracked = git("ls-files", "-oz", "--exclude-standard", "--", *left_out)
+    new = [root / os.fsdecode(each) for each in untracked.split(b"\0")]
+    changes = git("diff", "--binary", "HEAD", "--", *left_out)
+    changes += b"".join(bytes(each) + each.read_bytes() for each in new if each.is_file())
     commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
@@ -157,6 +162,7 @@ def main():
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--record", action="store_true", help="keep the time of each part and of each live test")
     kind.add_argument("--release", type=Path, metavar="FOLDER", help="run a release's parts, with their results here")
+    parser.add_argument("--passes", type=Path, metavar="FILE", help="take the live passes from it, and keep them there")
     options = parser.parse_args()
     parts = release_parts(options.seed) if options.release else all_parts()
     for word in options.words:
@@ -182,7 +188,11 @@ def main():
     for ending in (signal.SIGTERM, signal.SIGINT):  # a shell's background job ignores SIGINT, and so would its sessions
         signal.signal(ending, signal.default_int_handler)
     sessions = Sessions(seed=options.seed, no_skips=options.no_skips, record=options.record)
-    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, sessions=sessions)
+    try:
+        with passes.carried(ROOT, options.passes) if options.passes else nullcontext():
+            return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, sessions=sessions)
+    except passes.UnusableError as error:
+        parser.exit(2, f"{error}\n")
 
 
 if __name__ == "__main__":

@@ -52,16 +52,18 @@ class Records:
         self.imports = Shelf(self._connection, "imports")
         self._outlines = Shelf(self._connection, "outlines")
         self.tree = Tree(root)
-        self.now = outline.digest(json.dumps(self.tree.digests, sort_keys=True).encode())
-        if self.now not in self.states.keys():  # noqa: SIM118  a shelf is no dictionary
-            self._add_state()
+        self.now = self.add_state(self.tree)
 
-    def _add_state(self):
-        known = self._outlines.keys()
-        for path, digest in self.tree.digests.items():
-            if path.endswith(".py") and digest not in known:
-                self._outlines.put(digest, outline.of((self.tree.root / path).read_bytes()))
-        self.states.put(self.now, self.tree.digests)
+    def add_state(self, tree):
+        """Remember the files of a tree, and return the name of that state."""
+        state = outline.digest(json.dumps(tree.digests, sort_keys=True).encode())
+        if state not in self.states.keys():  # noqa: SIM118  a shelf is no dictionary
+            known = self._outlines.keys()
+            for path, digest in tree.digests.items():
+                if path.endswith(".py") and digest not in known:
+                    self._outlines.put(digest, outline.of((tree.root / path).read_bytes()))
+            self.states.put(state, tree.digests)
+        return state
 
     def units(self, digest):
         """Return the units of a version of a Python file."""

@@ -14,7 +14,8 @@ SOURCE = "*source"
 EVERYTHING = "*everything"
 EXAMPLES = "*examples"
 _ENVIRONMENT = ("requirements.lock", "pyproject.toml")
-_TIMES = ("tests/durations.json", "tests/live/times.json")  # recording them must not end a pass
+# Writing these must not end a pass.
+RECORDED = ("tests/durations.json", "tests/live/times.json", "tests/live/passes.xz")
 _READ_BY_PYTHON = (".py", ".md", ".toml", ".json", ".jsonl", ".xz", ".html", ".css", ".svg", ".png")
 GROUPS = {
     # Arrow and Spark open Parquet files without Python.
@@ -35,7 +36,7 @@ class Tree:
 
     def __init__(self, root):
         self.root = root.resolve()
-        paths = (each for each in _listed(self.root) if each not in _TIMES and (self.root / each).is_file())
+        paths = (each for each in _listed(self.root) if each not in RECORDED and (self.root / each).is_file())
         self.digests = {path: outline.digest((self.root / path).read_bytes()) for path in paths}
         self.folders = {key for path in self.digests for key in folders_of(path)}
         self._keys = {}

@@ -2,10 +2,12 @@
 
 import json
 import os
+import shutil
+import subprocess
 
 import pytest
 
-from tests.live import schedule, times
+from tests.live import passes, schedule, times
 from tests.live.schedule import LiveTest
 from tests.live.sessions import Sessions
 from tests.live.times import Cost
@@ -107,3 +109,79 @@ def test_sessions_side_by_side_have_their_own_caches_and_keep_the_processor_time
     assert len({process for _, process, _ in ran}) == len({home for _, _, home in ran}) == 2
     for cost in times.read(checkout / "build/times.json").values():
         assert (cost.processor_s, cost.wall_s < WAITS.wall_s) == (WAITS.processor_s, True)
+
+
+def git(folder, *words):
+    identity = ["-c", "user.name=a test", "-c", "user.email=test@localhost"]
+    subprocess.run(["git", *identity, *words], cwd=folder, check=True, capture_output=True, timeout=60)
+
+
+def commit(folder):
+    git(folder, "add", "--all")
+    git(folder, "commit", "--message=a change")
+
+
+@pytest.fixture
+def clone(checkout):
+    (checkout / ".gitignore").write_text("build\n.pytest_cache\n")
+    git(checkout, "init")
+    commit(checkout)
+    return checkout
+
+
+def forget_records(clone):
+    for file in (clone / "build").glob("test-records-*"):
+        file.unlink()
+
+
+def helpers_that_run(clone, file):
+    with passes.carried(clone, file):
+        return sorted(helper for helper, _, _ in run(clone)[1])
+
+
+@pytest.mark.long
+def test_a_file_carries_the_passes_that_no_later_commit_has_ended(clone):
+    file = clone / "build/passes.xz"
+    assert helpers_that_run(clone, file) == ["of_a", "of_b"]
+
+    forget_records(clone)
+    assert helpers_that_run(clone, file) == []
+
+    forget_records(clone)
+    (clone / "of_a.py").write_text("def is_right():\n    return False\n")
+    commit(clone)
+    assert helpers_that_run(clone, file) == ["of_a"]
+
+    forget_records(clone)
+    assert helpers_that_run(clone, file) == ["of_a"]
+
+
+@pytest.mark.long
+def test_a_carried_pass_does_not_hide_a_failure_on_this_machine(clone, monkeypatch):
+    file = clone / "build/passes.xz"
+    helpers_that_run(clone, file)
+    forget_records(clone)
+    with monkeypatch.context() as broken:
+        broken.setenv("PYTHONPATH", f"{clone / 'build'}{os.pathsep}{os.environ['PYTHONPATH']}")
+        (clone / "build/sitecustomize.py").write_text("import of_b\nof_b.is_right = bool\n")
+        assert run(clone)[0][FILES[1]].status == "failed"
+    assert helpers_that_run(clone, file) == ["of_b"]
+
+
+def test_passes_need_a_file_of_passes_and_a_commit(clone):
+    file = clone / "build/passes.xz"
+    passes.write(clone, file)
+    with pytest.raises(passes.UnusableError, match="allowed: a new file, or one that"):
+        passes.read(clone, clone / "pytest.ini")
+    with pytest.raises(passes.UnusableError, match="allowed: a file in a folder that exists"):
+        passes.read(clone, clone / "nowhere/passes.xz")
+
+    (clone / "of_a.py").write_text("")
+    with pytest.raises(passes.UnusableError, match=r"of_a\.py is not committed"):
+        passes.read(clone, file)
+
+    shutil.rmtree(clone / ".git")
+    git(clone, "init")
+    commit(clone)
+    with pytest.raises(passes.UnusableError, match="allowed: a clone that has it"):
+        passes.read(clone, file)
