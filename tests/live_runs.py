@@ -40,6 +40,7 @@ _SERVICE = "effects:a_mailer_without_a_key_sends_a_mail_twice_when_an_answer_is_
 _DELAYS = "hunt:random_transactions_are_valid_under_harmless_delays_on_each_path"
 WHEEL = "wheel:"
 OTHER_FAULTS = {
+    "cold-retention": "size-counted-twice",
     "deploy": "deployed:a_deploy_that_keeps_its_group",
     "disturb-requests": "requests:a_mistake_is_found_and_its_fix_passes[idempotency-key]",
     "fail-dependency": "dependencies:a_mark_before_its_effect",
@@ -57,6 +58,7 @@ OTHER_FAULTS = {
     "move-leaders": _DELAYS,
     "odd-records": "loads:a_mistake_is_found[skips-the-batch]",
     "store-commit": _DELTA,
+    "sweep": "sweep:a_correct_program_passes_all_trials",
 }
 STORES = {
     "command": "other_stores:an_embedded_clickhouse_is_read_after_its_stop[MergeTree-found0]",
