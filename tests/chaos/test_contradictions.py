@@ -95,7 +95,12 @@ def test_what_may_be_a_mistake_keeps_its_verdict_and_gets_a_hint(chaos, case):
 
 
 def test_a_topic_for_metrics_and_a_built_in_group_contradict_nothing(chaos):
-    assert told(chaos, described("metrics", GROUP="billing")) == ("valid at level 1", "")
+    headline, lines = told(chaos, described("metrics", GROUP="billing"))
+    assert headline == "valid at level 1"
+    assert [line.partition(",")[0] for line in lines.splitlines()] == [
+        "the application's connections were not watched",
+        "there is no [model]",
+    ]
 
 
 def test_outputs_that_cannot_be_recognised_are_not_waited_for(chaos):
