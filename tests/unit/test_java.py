@@ -152,6 +152,19 @@ print(jpype.java.lang.System.getProperty("a"), os.environ["JAVA_TOOL_OPTIONS"])
     assert fresh.printed(program, environment={"JAVA_TOOL_OPTIONS": options}) == f"b {options}\n"
 
 
+def test_the_jvm_of_this_process_leaves_python_the_stack_to_refuse_deep_json():
+    program = """
+import json
+from onceproof.harness.cluster.admin_api.admin import start_jvm
+start_jvm()
+try:
+    json.loads("[" * 100_000)
+except RecursionError:
+    print("refused")
+"""
+    assert fresh.printed(program) == "refused\n"
+
+
 def test_a_java_that_cannot_start_under_a_limit_is_not_taken_for_a_missing_one():
     script = "from onceproof.harness.artifacts import java; java.use()"
     limited = ["sh", "-c", 'ulimit -v 1500000; exec "$0" -c "$1"', sys.executable, script]
