@@ -78,10 +78,21 @@ def test_a_lag_of_the_proxy_changes_no_result_of_a_hunt(hunted_runs, name):
     assert explained(StoredRun(reported_later(hunted_runs / name, WITH_ANSWERS))) == before
 
 
+# These scenarios prove their bugs with a held request that ends no other transaction.
+STAGED = {"share-start": "WriteShareGroupState", "half-loaded": "WriteTxnMarkers"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", STAGED)
+def test_the_story_of_a_staged_bug_names_the_request_that_was_held_for_it(hunted_runs, name):
+    run = StoredRun(hunted_runs / name)
+    assert {Story.of(run, each).late.api for each in run.findings} == {STAGED[name]}
+
+
 @pytest.mark.long
 def test_a_story_names_no_late_request_that_the_hunt_does_not_blame(hunted_runs):
     named = 0
-    for run in (StoredRun(hunted_runs / name) for name in SHOWN if name != "share-start"):  # it has no transactions
+    for run in (StoredRun(hunted_runs / name) for name in SHOWN if name not in STAGED):
         blamed = [it for each in known.sightings(run).values() for it in each.requests]
         for story in (Story.of(run, each) for each in run.findings):
             named += story.late is not None
