@@ -40,6 +40,7 @@ _SAYS = {
     "nobody-watched": "vacuous: the live observer saw nothing of op-pack-{about}",
     "not-consumed": "inputs {:} have no output",
     "unacknowledged": "not been accepted or rejected, nor reached the delivery limit",
+    "dead-letter-awaited": "a dead letter",
     "not-committed": "at or above the committed offset, so",
     "strangers": "records of op-pack-{about} are not among those that onceproof sent",
     "foreign": "{about} outputs name offsets of the input topic at which onceproof sent no record",
