@@ -2,10 +2,13 @@
 
 import pytest
 
+from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import history
-from onceproof.harness.record.events import ClusterSample
+from onceproof.harness.record.events import ClusterSample, LoadRested
 from tests.chaos.consumers import consumer, failing, held
 from tests.chaos.mistakes import named
+from tests.drawn.descriptions import description
+from tests.drawn.drawing import Drawn
 from tests.recordings import replayed
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
@@ -69,3 +72,19 @@ def test_a_consumer_that_stops_committing_is_not_hung(chaos):
     [reason] = results.reasons
     assert (results.findings, reason.kind) == ([], "stalled")
     assert "has written the outputs of its last inputs, but does not commit them" in reason.says
+
+
+def last_values_under_a_slow_handler(workers):
+    upserts = {"writes": "upsert", "guarantee": "exactly-once", "mistake": "", "fault": "held"}
+    tables = description(Drawn(shape="last-value", sink="postgresql", position="group", **upserts), "last-values")
+    tables["workload"]["workers"] = workers
+    return scenario.parse(tables | {"faults": [{"name": "slow-handler", "at_s": 1.5}]}, where="test")
+
+
+def test_a_final_state_is_judged_after_a_slow_handler(chaos):
+    assert chaos.run(last_values_under_a_slow_handler(workers=1)).verdict == "valid"
+    assert history.read(chaos.folder / "history.jsonl").first(LoadRested)
+
+
+def test_a_slow_handler_overwrites_the_newer_values_of_its_successor(chaos):
+    assert chaos.run(last_values_under_a_slow_handler(workers=2)).verdict == "invalid"
