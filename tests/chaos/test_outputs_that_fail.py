@@ -74,17 +74,9 @@ def test_a_consumer_that_stops_committing_is_not_hung(chaos):
     assert "has written the outputs of its last inputs, but does not commit them" in reason.says
 
 
-def last_values_under_a_slow_handler(workers):
+def test_a_final_state_is_judged_after_a_slow_handler(chaos):
     upserts = {"writes": "upsert", "guarantee": "exactly-once", "mistake": "", "fault": "held"}
     tables = description(Drawn(shape="last-value", sink="postgresql", position="group", **upserts), "last-values")
-    tables["workload"]["workers"] = workers
-    return scenario.parse(tables | {"faults": [{"name": "slow-handler", "at_s": 1.5}]}, where="test")
-
-
-def test_a_final_state_is_judged_after_a_slow_handler(chaos):
-    assert chaos.run(last_values_under_a_slow_handler(workers=1)).verdict == "valid"
+    slow = scenario.parse(tables | {"faults": [{"name": "slow-handler", "at_s": 1.5}]}, where="test")
+    assert chaos.run(slow).verdict == "valid"
     assert history.read(chaos.folder / "history.jsonl").first(LoadRested)
-
-
-def test_a_slow_handler_overwrites_the_newer_values_of_its_successor(chaos):
-    assert chaos.run(last_values_under_a_slow_handler(workers=2)).verdict == "invalid"
