@@ -50,7 +50,7 @@ class Disturbed:
     def await_write(self) -> str | None:
         """Wait until a write has met one of them. Return a message if none does."""
         recovery = self._recovery
-        has_come = recovery.until(lambda: any(each.reached() for each in self._disturbances), recovery.patience_s)
+        has_come = recovery.until(self._is_reached, recovery.patience_s)
         if self._mode == "held":
             recovery.context.note(Noted(fault=recovery.id, what=WRITE_AWAITED))
         if not has_come:
@@ -64,6 +64,9 @@ class Disturbed:
         """Hold every write from now on."""
         for each in self._disturbances:
             each.widen()
+
+    def _is_reached(self) -> bool:
+        return any(each.reached() for each in self._disturbances)
 
     def _has_rows(self, sink: Sink) -> bool:
         return self._recovery.until(

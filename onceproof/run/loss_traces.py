@@ -56,7 +56,7 @@ class LossTraces:
         kept = not ageing.expiring(scenario.cluster.aged, pipeline)
         may_rest = applies and any(scenario.loads[each.name].rests for each in self._streams)
         self._rests = may_rest and not self._retires and expectation.of_state and not pipeline.read_after_stop and kept
-        self._holding = {each.id for each in context.plan.faults if each.traits.holds_write}
+        self._faults_that_hold_a_write = {each.id for each in context.plan.faults if each.traits.holds_write}
         self._left: dict[str, int] = {}  # of each fault that is under way, the keys that it may still retire
         self._resting, self._wanted = threading.Lock(), threading.Event()
         self._rested = 0
@@ -84,7 +84,7 @@ class LossTraces:
     def _on_event(self, event: Event) -> None:
         processes = self._context.workers.processes
         has_write_come = isinstance(event, Noted) and event.what == WRITE_AWAITED
-        hits_at_once = isinstance(event, FaultInjected) and event.fault not in self._holding
+        hits_at_once = isinstance(event, FaultInjected) and event.fault not in self._faults_that_hold_a_write
         if self._rests and (hits_at_once or has_write_come):
             processes.trickle_load(trickles=True)
         hits = has_write_come or isinstance(event, FaultBegins | FaultInjected | FaultHealed | Exited)
