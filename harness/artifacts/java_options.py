@@ -10,6 +10,8 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+# The size of the stack limits the main thread too, where Python's parsers count on the usual 8 MB.
+BESIDE_PYTHON = ("-Xss8m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xrs")
 _VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 _OPTION = re.compile(r"""(?:[^\s"']|"[^"]*"|'[^']*')+""")
 _PROPERTY = re.compile(r"""["']?-D(?!spark\.|user\.(?:timezone|language|country)|file\.encoding|java\.io\.tmpdir)""")

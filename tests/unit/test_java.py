@@ -152,11 +152,16 @@ print(jpype.java.lang.System.getProperty("a"), os.environ["JAVA_TOOL_OPTIONS"])
     assert fresh.printed(program, environment={"JAVA_TOOL_OPTIONS": options}) == f"b {options}\n"
 
 
-def test_the_jvm_of_this_process_leaves_python_the_stack_to_refuse_deep_json():
-    program = """
+@pytest.mark.parametrize(
+    ("module", "arguments"),
+    [("harness.cluster.admin_api.admin", ""), ("workloads.clients.java.calls", "{'client': 'java'}")],
+    ids=["harness", "worker"],
+)
+def test_the_jvm_of_this_process_leaves_python_the_stack_to_refuse_deep_json(module, arguments):
+    program = f"""
 import json
-from onceproof.harness.cluster.admin_api.admin import start_jvm
-start_jvm()
+from onceproof.{module} import start_jvm
+start_jvm({arguments})
 try:
     json.loads("[" * 100_000)
 except RecursionError:

@@ -67,10 +67,7 @@ def start_jvm() -> None:
             with java_options.in_this_process():
                 jpype.startJVM(
                     "-Xmx256m",
-                    "-Xss8m",  # it limits the main thread too, where Python's parsers count on the usual size
-                    "-XX:+UseSerialGC",
-                    "-XX:TieredStopAtLevel=1",
-                    "-Xrs",
+                    *java_options.BESIDE_PYTHON,
                     "-Dlog4j2.level=OFF",
                     "-Dlog4j2.StatusLogger.level=OFF",
                     classpath=[str(jars.kafka(DEFAULT_KAFKA) / "*"), *map(str, paths.client_jars())],

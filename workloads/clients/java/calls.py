@@ -34,9 +34,7 @@ def start_jvm(config: Mapping[str, Any]) -> None:
     with java_options.in_this_process():
         jpype.startJVM(
             "-Xmx192m",
-            "-XX:+UseSerialGC",
-            "-XX:TieredStopAtLevel=1",
-            "-Xrs",
+            *java_options.BESIDE_PYTHON,
             classpath=[str(each) for each in sorted(libs.glob("*.jar")) if each.name.startswith(_OF_CLIENT)],
             convertStrings=False,
         )
