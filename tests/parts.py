@@ -27,6 +27,7 @@ from onceproof.report.table import Table
 from tests import interrupts, live_runs
 from tests.changed import plugin
 from tests.changed.tree import RECORDED
+from tests.git import git
 from tests.live import passes
 from tests.live.sessions import Sessions
 
@@ -88,16 +89,12 @@ def shard(parts, which):
 
 def code_name(root):
     """Return the commit, with a digest of the changes and new files if there are any."""
-
-    def git(*words):
-        return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True, timeout=60).stdout
-
     left_out = [f":!{path}" for path in RECORDED]
-    untracked = git("ls-files", "-oz", "--exclude-standard", "--", *left_out)
-    new = [root / os.fsdecode(each) for each in untracked.split(b"\0")]
-    changes = git("diff", "--binary", "HEAD", "--", *left_out)
+    untracked = git(root, "ls-files", "-oz", "--exclude-standard", "--", *left_out)
+    new = [root / each for each in untracked.split("\0")]
+    changes = os.fsencode(git(root, "diff", "--binary", "HEAD", "--", *left_out))
     changes += b"".join(bytes(each) + each.read_bytes() for each in new if each.is_file())
-    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
+    commit = git(root, "rev-parse", "--short=12", "HEAD")
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 

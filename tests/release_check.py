@@ -12,23 +12,20 @@ import sys
 from pathlib import Path
 
 from tests import interrupts
+from tests.git import git
 
 ROOT = Path(__file__).parents[1]
 
 
 def check(root, arguments):
-    def git(*words, cwd=root):
-        done = subprocess.run(["git", *words], cwd=cwd, capture_output=True, text=True, check=True, timeout=300)
-        return done.stdout.strip()
-
-    commit = git("rev-parse", "--short=12", "HEAD")
+    commit = git(root, "rev-parse", "--short=12", "HEAD")
     tree = root / "build" / "release-check" / f"tree-{commit}"
     if not tree.exists():
-        git("worktree", "add", "--force", "--detach", tree, commit)
-    if git("status", "--porcelain", cwd=tree):
+        git(root, "worktree", "add", "--force", "--detach", tree, commit)
+    if git(tree, "status", "--porcelain"):
         sys.stderr.write(f"{tree}: it has changes; allowed: the commit {commit} as it is\n")
         return 2
-    without = ", without the changes that are not committed" * bool(git("status", "--porcelain"))
+    without = ", without the changes that are not committed" * bool(git(root, "status", "--porcelain"))
     sys.stderr.write(f"release-check: {commit} in {tree}{without}\n")
     inherited = ("MAKEFLAGS", "PYTHONPATH", "PYTHONPYCACHEPREFIX", "VIRTUAL_ENV")
     environment = {name: value for name, value in os.environ.items() if name not in inherited}
@@ -37,7 +34,7 @@ def check(root, arguments):
     for command in (["make", "--no-print-directory", "test-programs"], parts):
         if status := interrupts.status_of(command, 2 * interrupts.CLEAN_UP_S, cwd=tree, env=environment):
             return status
-    git("worktree", "remove", "--force", tree)
+    git(root, "worktree", "remove", "--force", tree)
     return 0
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from tests.changed.changes import Changes, Why
 from tests.changed.records import FILE, Records
 from tests.changed.tree import RECORDED, Tree
+from tests.git import git
 
 
 class UnusableError(Exception):
@@ -32,7 +33,7 @@ def carried(root, file):
 
 def read(root, file):
     """Take the passes of a file, if it exists. A failure or a pass that this clone has seen itself is kept."""
-    _commit(root)  # a long run must not find at its end that it cannot write the file
+    _commit(root, file)  # a long run must not find at its end that it cannot write the file
     if not file.parent.is_dir():
         raise UnusableError(f"PASSES: {file}; allowed: a file in a folder that exists")
     if not file.exists():
@@ -51,7 +52,7 @@ def read(root, file):
 
 def write(root, file):
     """Replace a file with the passes that hold now."""
-    commit = _commit(root)
+    commit = _commit(root, file)
     with closing(Records(root)) as records:
         results = dict(_holding(records))
         imports = {path: records.imports.get(path) for path in sorted(records.imports.keys())}
@@ -89,28 +90,26 @@ def _document(file):
 
 def _add_state(records, commit, file):
     with tempfile.TemporaryDirectory() as folder:
-        _git(records.tree.root, "clone", "--shared", "--no-checkout", ".", folder)
+        git(records.tree.root, "clone", "--shared", "--no-checkout", ".", folder)
         try:
-            _git(folder, "checkout", "--detach", commit)
+            git(folder, "checkout", "--detach", commit)
         except subprocess.CalledProcessError:
             raise UnusableError(f"PASSES: {file} is of the commit {commit}; allowed: a clone that has it") from None
         return records.add_state(Tree(Path(folder)))
 
 
-def _commit(root):
+def _commit(root, file):
+    left_out = list(RECORDED)
+    if file.resolve().is_relative_to(root.resolve()):
+        left_out.append(file.resolve().relative_to(root.resolve()))
     try:
-        changes = _git(root, "status", "--porcelain", "--", *(f":!{path}" for path in RECORDED))
+        changes = git(root, "status", "--porcelain", "--", *(f":!{path}" for path in left_out))
     except subprocess.CalledProcessError:
         raise UnusableError(f"PASSES: Git does not know {root}; allowed: a clone") from None
     if changes:
         first = changes.splitlines()[0].split(maxsplit=1)[1]
         raise UnusableError(f"PASSES: {first} is not committed; allowed: a checkout without changes")
-    return _git(root, "rev-parse", "HEAD")
-
-
-def _git(folder, *words):
-    done = subprocess.run(["git", *words], cwd=folder, capture_output=True, text=True, check=True, timeout=300)
-    return done.stdout.strip()
+    return git(root, "rev-parse", "HEAD")
 
 
 def _packed(keys, places):

@@ -168,6 +168,14 @@ def test_a_carried_pass_does_not_hide_a_failure_on_this_machine(clone, monkeypat
     assert helpers_that_run(clone, file) == ["of_b"]
 
 
+@pytest.mark.long
+def test_the_file_of_passes_is_no_change_of_the_checkout(clone):
+    file = clone / "mine.xz"
+    assert helpers_that_run(clone, file) == ["of_a", "of_b"]
+    forget_records(clone)
+    assert helpers_that_run(clone, file) == []
+
+
 def test_passes_need_a_file_of_passes_and_a_commit(clone):
     file = clone / "build/passes.xz"
     passes.write(clone, file)
