@@ -314,6 +314,7 @@ def test_a_state_that_is_restored_from_snapshots(
 
 
 @pytest.mark.long
+@pytest.mark.containers
 def test_workers_write_to_a_database_by_its_address(
     chaos: Chaos, monkeypatch: pytest.MonkeyPatch, database: str
 ) -> None:
