@@ -133,6 +133,7 @@ def test_an_edit_affects_the_tests_that_reach_it(recorded, tmp_path, file, old, 
         assert affected >= set(tests.split())
 
 
+@pytest.mark.long
 def test_the_digest_of_a_verdict_makes_no_test_depend_on_all_the_source(tmp_path):
     """Each run takes that digest, and nothing that it finds depends on it."""
     program = f"""

@@ -136,6 +136,7 @@ def test_no_file_that_a_run_folder_names_is_loaded(
         "CREATE TEMPORARY FUNCTION f AS 'x.Y'",
     ],
 )
+@pytest.mark.long
 def test_sql_of_a_run_folder_that_is_no_query_on_the_inputs(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, capsys: pytest.CaptureFixture[str], sql: str
 ) -> None:

@@ -26,6 +26,7 @@ def scenario(**more: object) -> dict[str, object]:
     return {"name": "x", "about": "x", "workload": {"name": f"{MODULES}/workload.py:INVOICES"}, **more}
 
 
+@pytest.mark.long
 def test_a_workload_a_fault_and_a_check_by_file() -> None:
     fault = {"name": f"{MODULES}/fault.py:FAULT", "at_s": 1, "topic": "review", "every_ms": 200}
     parsed = parse(scenario(faults=[fault], checks=[f"{MODULES}/check.py:CHECK"]), where="test")

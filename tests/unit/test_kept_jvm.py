@@ -48,6 +48,7 @@ def await_end(folder, process):
     until("the JVM to end", lambda: process.state == "exited" and not (folder / "kept").exists(), deadline_s=60)
 
 
+@pytest.mark.long
 def test_the_next_command_gets_the_jvm_without_its_data_and_nobody_else_does(tmp_path):
     first = use(tmp_path, "keep")
     jvm = described(tmp_path)

@@ -59,6 +59,7 @@ def test_damage_that_is_placed_one_plan_early_is_found_again(paper):
 
 
 @pytest.mark.parametrize("quick", [False, True])
+@pytest.mark.long
 def test_a_drawn_plan_keeps_its_faults(paper, quick):
     paper.bad = ["drawn-1"]
     paper.battery(jobs=1, seed=7)
@@ -147,6 +148,7 @@ def test_an_interrupted_repeat_can_be_resumed(paper):
     assert paper.battery(resume=True).headline.startswith(f"PASSED: nothing was found; {len(repeated)} plan")
 
 
+@pytest.mark.long
 def test_the_failures_of_another_description_are_not_repeated(paper):
     paper.battery(quick=True)
     campaign.read(paper.folder).model_copy(update={"name": "another"}).write(paper.folder)

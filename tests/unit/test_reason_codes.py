@@ -51,7 +51,7 @@ def words(node):
 def given(tree):
     """Yield the expression of each code that a module gives, with the kind if the same call says it."""
     for call in (each for each in ast.walk(tree) if isinstance(each, ast.Call)):
-        name, keywords = ast.unparse(call.func), {each.arg: each.value for each in call.keywords}
+        name, keywords = getattr(call.func, "id", None), {each.arg: each.value for each in call.keywords}
         if name in TAKE_A_CODE:
             at = TAKE_A_CODE[name]
             kind = "indeterminate" if name == "unknown" else "stalled" if name == "Stalled" else None
@@ -71,6 +71,11 @@ def tabled(tree):
             yield from ((each, None) for each in words(node.value) if "-" in each)
 
 
+def may_give_a_code(path):
+    source = path.read_text()
+    return any(f"{name}(" in source for name in TAKE_A_CODE)
+
+
 @cache
 def used():
     """The codes in the source, each with its kind, or with None if the place does not say it."""
@@ -78,7 +83,7 @@ def used():
     paths = {it.resolve() for each in folders for it in (ROOT / each).rglob("*.py")}
     paths = {each for each in paths if not {"compat", "applications"} & {*each.relative_to(ROOT).parts}}
     found, indirect = set(), set()
-    for path in paths:
+    for path in filter(may_give_a_code, paths):
         for code, kind in given(ast.parse(path.read_text())):
             found |= {(each, kind) for each in words(code)}
             if not words(code):

@@ -123,6 +123,7 @@ def test_avro_references_are_inlined(url, client, topic):
 
 
 @pytest.mark.parametrize("name", MESSAGES)
+@pytest.mark.long
 def test_their_deserializer_reads_our_protobuf(url, client, topic, proto, name):
     codec = schema_files.load("protobuf", proto, name, True)
     expected = message_class(codec).FromString(encoder(replace(codec, registry=False))(MESSAGES[name]))
@@ -132,6 +133,7 @@ def test_their_deserializer_reads_our_protobuf(url, client, topic, proto, name):
 
 
 @pytest.mark.parametrize("name", MESSAGES)
+@pytest.mark.long
 def test_we_find_the_writer_schema_of_their_protobuf(url, client, topic, proto, name):
     codec = schema_files.load("protobuf", proto, name, True)
     message = message_class(codec).FromString(encoder(replace(codec, registry=False))(MESSAGES[name]))
@@ -149,6 +151,7 @@ def message_at(url, data):
     return next((name for name, found, _ in descriptors.messages(last) if found == indexes), None)
 
 
+@pytest.mark.long
 def test_protobuf_text_as_the_java_serializer_registers_it(url, client, topic, proto):
     references = []
     for name, text in (("common/unit.proto", UNIT), ("common/money.proto", MONEY)):
@@ -177,6 +180,7 @@ def proto3(text):
 
 
 @pytest.mark.parametrize("entry", ["TagsEntry", "tagsEntry"])
+@pytest.mark.long
 def test_the_java_serializer_finds_a_schema_with_a_oneof_and_a_map(url, client, topic, tmp_path, entry):
     (tmp_path / "sale.proto").write_text(proto3(OWN).schema_str)
     data = ours(schema_files.load("protobuf", tmp_path / "sale.proto", "", True), url, topic)({"number": 1})

@@ -266,6 +266,7 @@ def test_without_that_time_a_plan_of_several_inputs_runs_alone(paper):
 
 @pytest.mark.parametrize("runs", [1, 2, 4])
 @pytest.mark.sampled(1)
+@pytest.mark.long
 def test_a_battery_is_resumed_after_any_run(paper, runs):
     paper.ends_at_run = runs
     with pytest.raises(KeyboardInterrupt):
@@ -281,6 +282,7 @@ def test_a_battery_is_resumed_after_any_run(paper, runs):
 
 
 @pytest.mark.parametrize("side_by_side", [True, False])
+@pytest.mark.long
 def test_a_resumed_battery_knows_whether_its_runs_may_have_neighbours(paper, monkeypatch, side_by_side):
     monkeypatch.setattr(Runner, "may_share", lambda *_: side_by_side)
     paper.ends_at_run = 1
@@ -312,6 +314,7 @@ def test_a_race_that_was_seen_before_an_interruption_is_not_forgotten(paper):
 @pytest.mark.parametrize(
     ("options", "says"), [({"seed": 2}, "the seed 1"), ({}, "another description"), ({"kafka": "4.1.2"}, "another")]
 )
+@pytest.mark.long
 def test_another_battery_is_not_resumed(paper, options, says):
     paper.battery(quick=True)
     stored = (paper.folder / campaign.FILE).read_text()

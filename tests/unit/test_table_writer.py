@@ -24,6 +24,7 @@ COLUMNS = (
 )
 
 
+@pytest.mark.long
 def test_every_type_with_nulls_in_several_row_groups(spark, tmp_path):
     frame = spark.range(0, 140_000, 1, 1).selectExpr(*COLUMNS)
     assert parquet.direct(frame)
