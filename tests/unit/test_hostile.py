@@ -232,7 +232,8 @@ def _tables() -> Iterator[tuple[str, str, str]]:
         (":", "workload.name: workload ':': no Python file"),
         ("none.py:X", "workload.name: workload 'none.py:X': no Python file at none.py"),
         ("/tmp:X", "workload.name: workload '/tmp:X': no Python file at /tmp"),
-        ("a\\u0000b.py:X", "embedded null"),
+        ("a\\u0000b.py:X", "not the name of a Python file: "),
+        ("a\\u0000b.py:X", "embedded null"),  # Pythons differ in the words around these
         (f"{'a' * 5000}.py:X", "not the name of a Python file: "),
     ):
         yield f"workload {name[:12]!r}", GOOD.replace('"copy"', f'"{name}"'), says
@@ -394,6 +395,7 @@ OPTIONS = [
     (["fly"], "invalid choice: 'fly'"),
     (["run", "nothing-like-it"], "no such scenario; a TOML file, or one of "),
     (["run", "a" * 5000], "no such scenario: File name too long"),
+    (["run", "a\0b"], "no such scenario: "),
     (["run", "a\0b"], "embedded null"),
     (["run", _SHIPPED, "--seed", "x"], "--seed: 'x': allowed: "),
     (["run", _SHIPPED, "--seed", "-1"], "--seed"),
