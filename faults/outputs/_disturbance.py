@@ -66,7 +66,7 @@ class Disturbed:
             each.widen()
 
     def _is_reached(self) -> bool:
-        return any(each.reached() for each in self._disturbances)
+        return any(disturbance.reached() for disturbance in self._disturbances)
 
     def _has_rows(self, sink: Sink) -> bool:
         return self._recovery.until(

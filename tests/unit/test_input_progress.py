@@ -89,6 +89,7 @@ def test_only_the_model_and_the_kinds_of_progress_know_where_a_position_is_kept(
         return isinstance(node, ast.Attribute) and node.attr == "position" and ast.unparse(node.value).endswith("claim")
 
     folders = "faults", "verifiers", "harness", *(f"onceproof/{each}" for each in ("run", "suite", "report", "cli"))
-    paths = (path for each in folders for path in (ROOT / each).rglob("*.py") if "position" in path.read_text())
-    found = {path.parent.relative_to(ROOT) for path in paths if any(map(asks, ast.walk(ast.parse(path.read_text()))))}
+    sources = {path: path.read_text() for folder in folders for path in (ROOT / folder).rglob("*.py")}
+    trees = {path: ast.parse(source) for path, source in sources.items() if "position" in source}
+    found = {path.parent.relative_to(ROOT) for path, tree in trees.items() if any(map(asks, ast.walk(tree)))}
     assert found == {Path("harness/model"), Path("harness/model/pipelines"), Path("harness/cluster/input_progress")}

@@ -51,7 +51,8 @@ def words(node):
 def given(tree):
     """Yield the expression of each code that a module gives, with the kind if the same call says it."""
     for call in (each for each in ast.walk(tree) if isinstance(each, ast.Call)):
-        name, keywords = getattr(call.func, "id", None), {each.arg: each.value for each in call.keywords}
+        name = getattr(call.func, "id", None)
+        keywords = {keyword.arg: keyword.value for keyword in call.keywords}
         if name in TAKE_A_CODE:
             at = TAKE_A_CODE[name]
             kind = "indeterminate" if name == "unknown" else "stalled" if name == "Stalled" else None

@@ -265,7 +265,6 @@ def test_without_that_time_a_plan_of_several_inputs_runs_alone(paper):
 
 
 @pytest.mark.parametrize("runs", [1, 2, 4])
-@pytest.mark.sampled(1)
 @pytest.mark.long
 def test_a_battery_is_resumed_after_any_run(paper, runs):
     paper.ends_at_run = runs
