@@ -233,7 +233,7 @@ def _tables() -> Iterator[tuple[str, str, str]]:
         ("none.py:X", "workload.name: workload 'none.py:X': no Python file at none.py"),
         ("/tmp:X", "workload.name: workload '/tmp:X': no Python file at /tmp"),
         ("a\\u0000b.py:X", "not the name of a Python file: "),
-        ("a\\u0000b.py:X", "embedded null"),  # Pythons differ in the words around these
+        ("\\u0000.py:X", "embedded null"),  # Pythons differ in the words around these
         (f"{'a' * 5000}.py:X", "not the name of a Python file: "),
     ):
         yield f"workload {name[:12]!r}", GOOD.replace('"copy"', f'"{name}"'), says
