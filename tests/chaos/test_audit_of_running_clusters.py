@@ -176,7 +176,8 @@ def test_a_hung_transaction_and_late_markers_are_found(theirs, tmp_path, capsys)
     theirs.create("planted")
     expected = [("hung-transaction", 0, 0)]
     with transactions(theirs):
-        by_protocol(theirs)  # a cold Spark takes longer than the planted ids have until they expire
+        # An audit may take longer than compaction leaves the states of the planted transactions.
+        theirs.admin.set_topic_config("__transaction_state", "min.compaction.lag.ms", "3600000")
         plant_hung(theirs, ("planted", 0))
         producers = {
             1: Version1(theirs.bootstrap("INSIDE"), "late-1"),
