@@ -51,6 +51,7 @@ def test_a_quick_battery_holds_in_few_runs(chaos, tmp_path, monkeypatch):
         *(f"{action}@first-commit" for action in ("kill-after", "kill-before", "lose-answer")),
         "aged",
         "outage",
+        "outage@shutdown",
         "zombie@before-commit",
     }
     assert sum(bool(each.shared) for each in done.tried) > 15
