@@ -38,6 +38,7 @@ def shop(tmp_path):
     return folder
 
 
+@pytest.mark.timing  # the draft has the rate that the program reaches
 def test_the_page_drafts_its_description_which_finds_the_mistake_and_passes_the_fix(shop):
     drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", "python", "totals.py")
     assert drafted.returncode == 0, drafted.stderr
