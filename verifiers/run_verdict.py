@@ -204,7 +204,7 @@ def differing_guarantees(scenario: Scenario, pipeline: Pipeline) -> dict[str, st
     if scenario.app is None:
         return {}
     of_services = {sink: service.guarantee for service in pipeline.divided for sink in service.sinks}
-    promised = promises.of_scenario(scenario)
+    promised = promises.of_scenario(scenario, pipeline)
     compared = (name for name, output in scenario.outputs.items() if not output.internal)
     guarantees: dict[str, str] = {name: of_services.get(name) or promised.guarantee(name) for name in compared}
     return {} if set(guarantees.values()) == {pipeline.guarantee} else guarantees

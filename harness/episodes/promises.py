@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from onceproof.harness.episodes.effect import LINKS, Effect, field_of, unmarked
 from onceproof.harness.model.applications.effects import UNFED_INPUTS, Pair, PairRule, is_waived
 from onceproof.harness.model.pipelines import service_parts
-from onceproof.harness.model.pipelines.pipeline import Guarantee
+from onceproof.harness.model.pipelines.pipeline import Guarantee, Pipeline
 from onceproof.harness.model.scenarios.scenario import Scenario
 
 # What a yes to a question would allow, by the last word of its name. Any other word is a field.
@@ -93,11 +93,18 @@ def _values(effect: Effect | None) -> set[tuple[str, str]]:
     return {(f"{effect.output}.{field_of(path)}", unmarked(text)) for path, text in effect.cells.items()}
 
 
-def of_scenario(scenario: Scenario) -> Promises:
-    """Return the promises of an application's description."""
+def of_scenario(scenario: Scenario, stored: Pipeline | None = None) -> Promises:
+    """Return the promises of an application's description.
+
+    With the `stored` pipeline of a run, no store is loaded, so its package need not be installed.
+    """
     app = scenario.app
     assert app is not None
     outputs = scenario.outputs.items()
+    if stored is None:
+        traits = {name: output.traits for name, output in outputs}
+    else:
+        traits = {sink.name: sink.traits for sink in stored.sinks}
     positions = {program.position for program in app.programs}
     readers = Counter(name for stage in app.stages.values() for name in stage.reads if name in scenario.outputs)
     unfed = (waiver.removeprefix(UNFED_INPUTS) for waiver in scenario.effects.waive if waiver.startswith(UNFED_INPUTS))
@@ -113,7 +120,7 @@ def of_scenario(scenario: Scenario) -> Promises:
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
         may_compensate=bool(readers),
         downstream=_downstream_outputs(scenario),
-        unread_outputs=[name for name, output in outputs if output.traits.provided],
+        unread_outputs=[name for name in scenario.outputs if traits[name].provided],
         fanned_out=[name for name, programs in readers.items() if programs > 1],
         retry_topics=[topic for topics in unfed for topic in topics.split(", ")],
         endings=scenario.episodes.endings,

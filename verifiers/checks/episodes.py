@@ -131,7 +131,7 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
     for name, output in scenario.outputs.items():
         if output.latest:
             yield Limit(kind="waiver", says=f"of {name}, only the last record of each key is compared")
-        elif output.order == "none" and output.traits.log:
+        elif output.order == "none" and name in tables.pipeline.topics:
             yield Limit(kind="waiver", says=f"the order of the records of {name} is not compared")
         if output.guarantee not in (None, "exactly-once"):
             yield Limit(kind="waiver", says=f"the description asks only for {output.guarantee} in {name}")

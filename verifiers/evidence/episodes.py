@@ -41,7 +41,7 @@ class StoredEpisodes:
         self._name = name
         self._copies = tables.parquet(f"{name}/{evidence.COPIES_FILE}", COPIES.spark)
         self.copy_table = CopyTable([tables.folder / name / evidence.COPIES_FILE])
-        self.promises = promises.of_scenario(tables.plan.scenario)
+        self.promises = promises.of_scenario(tables.plan.scenario, tables.pipeline)
         self.evidence = evidence.read(tables.folder / name, self.promises)
         self.summary = self.evidence.summary
         self.standard = self.summary.standard
