@@ -1,14 +1,11 @@
 """A run has the traits of its stores in pipeline.json, so it is judged and shown without the stores' packages."""
 
-import json
-
 import pytest
 
 from onceproof.cli import main
 from onceproof.harness.model import registry
 from onceproof.verifiers.judge import judge
-from tests.mutants.catalogue import MEMBERS, OVERTAKING, WHOLE_RUNS
-from tests.mutants.episode_run import EpisodeRun
+from tests.mutants.catalogue import MEMBERS, OVERTAKING, describe, recorded
 
 
 def uninstalled(name):
@@ -19,10 +16,8 @@ def uninstalled(name):
 @pytest.mark.usefixtures("spark")
 @pytest.mark.parametrize(("name", "topic"), [(MEMBERS, "output"), (OVERTAKING, "placed")])
 def test_a_run_with_episodes_needs_no_store(name, topic, tmp_path, monkeypatch):
-    run = EpisodeRun.read(WHOLE_RUNS / name, is_raw=name == MEMBERS)
-    plan = json.loads(run.plan_json)
-    plan["scenario"]["outputs"][topic]["order"] = "none"  # a waiver tells of this, but only for a topic
-    run.plan_json = json.dumps(plan)
+    run = recorded(name)
+    describe(run, None, {"outputs": {topic: {"order": "none"}}})  # a waiver tells of this, but only for a topic
     folder = run.write(tmp_path / "run")
     with_stores = judge(folder)
     monkeypatch.setattr(registry, "store", uninstalled)
