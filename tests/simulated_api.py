@@ -201,7 +201,7 @@ class Api(Service):
 def change_promises(monkeypatch, **promised):
     """Let each description promise something else, as that of a system of programs would."""
     of_scenario = promises.of_scenario
-    monkeypatch.setattr(promises, "of_scenario", lambda described: replace(of_scenario(described), **promised))
+    monkeypatch.setattr(promises, "of_scenario", lambda *given: replace(of_scenario(*given), **promised))
 
 
 def _send_load(rig, renaming, standard, fault, first):
