@@ -16,13 +16,19 @@ _PROGRAM = """
 import pkgutil, sys, psutil
 from onceproof.cli import main
 
+def is_executor(process):
+    try:
+        return "CoarseGrained" in str(process.cmdline())
+    except psutil.NoSuchProcess:  # it has ended since it was listed
+        return False
+
 def killing(name):
     owner, _, member = name.rpartition(".")
     owner = pkgutil.resolve_name(f"onceproof.verifiers.reconcile.{owner}")
     original = getattr(owner, member)
     def call(*arguments, **named):
         setattr(owner, member, original)
-        mine = [each for each in psutil.Process().children(recursive=True) if "CoarseGrained" in str(each.cmdline())]
+        mine = [child for child in psutil.Process().children(recursive=True) if is_executor(child)]
         for each in mine:
             each.kill()
         print("killed", len(mine), file=sys.stderr)
