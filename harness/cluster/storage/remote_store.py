@@ -1,15 +1,16 @@
 """The remote store of a cluster with tiered storage: one folder, which the `LocalTieredStorage` of each broker uses.
 
     data/remote/kafka-tiered-storage/output-0-<topic id>/00000000000000000040-<segment id>.log
-    data/remote/broker1.jar          the plugin of that broker's release
+    data/remote/broker1.jar          the plugin of that broker's release, with `strict_uploads`
 
 The plugin has a class path of its own, so that the images and the archives of classes are those of any other cluster.
 """
 
 import shutil
+import zipfile
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, strict_uploads
 
 NAME = "remote"
 IN_CONTAINERS = Path("/remote")  # as in compose/cluster.yaml
@@ -18,7 +19,11 @@ _TOPIC_ID = "?" * 22
 
 def install(store: Path, broker: str, version: str) -> None:
     """Give a broker that does not run the plugin of a release. Raises as `jars.tiered_storage` does."""
-    shutil.copyfile(jars.tiered_storage(version), store / f"{broker}.jar")
+    plugin = jars.tiered_storage(version)
+    installed = shutil.copyfile(plugin, store / f"{broker}.jar")
+    with zipfile.ZipFile(strict_uploads.jar(plugin)) as strict, zipfile.ZipFile(installed, "a") as extended:
+        for name in strict.namelist():
+            extended.writestr(name, strict.read(name))
 
 
 def settings(store: Path, broker: str) -> dict[str, str]:
@@ -27,6 +32,7 @@ def settings(store: Path, broker: str) -> dict[str, str]:
         "remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
         "remote.log.storage.manager.class.path": str(store / f"{broker}.jar"),
         "rsm.config.dir": str(store),
+        "rsm.config.transferer.class": strict_uploads.CLASS,
     }
 
 
