@@ -20,7 +20,6 @@ class Module:
     """
 
     def __init__(self, source):
-        self.source = source
         tree = ast.parse(source)
         nodes = list(ast.walk(tree))
         self.constants = [each for each in tree.body if isinstance(each, ast.Assign)]
@@ -28,12 +27,16 @@ class Module:
         self.failures = [each for each in nodes if type(each) is ast.Call and getattr(each.func, "id", "") in FAILURES]
 
 
+def sources():
+    folders = ("onceproof", "harness", "faults", "verifiers", "workloads")
+    paths = {path.resolve() for folder in folders for path in (ROOT / folder).rglob("*.py")}
+    return {str(path.relative_to(ROOT.resolve())): path.read_text() for path in sorted(paths)}
+
+
 @cache
 @collector_paused()
 def modules():
-    folders = ("onceproof", "harness", "faults", "verifiers", "workloads")
-    paths = {path.resolve() for folder in folders for path in (ROOT / folder).rglob("*.py")}
-    return {str(path.relative_to(ROOT.resolve())): Module(path.read_text()) for path in sorted(paths)}
+    return {path: Module(source) for path, source in sources().items()}
 
 
 def _matched(node):

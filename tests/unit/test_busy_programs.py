@@ -63,7 +63,8 @@ def test_it_does_not_matter_where_a_read_divides_the_lines(monkeypatch, bytes_ma
     assert list(request_proxy._in_batches(stream)) == [b"one", b"three", b"two"]
 
 
-def test_the_tracker_goes_on_after_an_error_and_tells_all_before_it_is_closed():
+def test_the_tracker_goes_on_after_an_error_and_tells_all_before_it_is_closed(monkeypatch):
+    monkeypatch.setattr("onceproof.harness.context.tracker_thread._CLOSES_S", 0.1)
     told, failures = [], []
     tracking = TrackerThread(
         lambda _, event: told.append(event["event"]),

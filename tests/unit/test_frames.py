@@ -45,7 +45,7 @@ def test_strings_of_a_written_table_are_read_back(spark, tmp_path):
 def test_no_other_module_fetches_rows():
     """PySpark leaves the socket of a result open, which fails a user's test if warnings are errors."""
     fetch = re.compile(r"(?<!gc)\.(collect|toArrow|toPandas|toLocalIterator)\(\)")
-    with_spark = {path: each.source for path, each in source_trees.modules().items() if "from pyspark" in each.source}
+    with_spark = {path: source for path, source in source_trees.sources().items() if "from pyspark" in source}
     found = {path for path, source in with_spark.items() if fetch.search(source)}
     # The second is the benchmark's peer, in a process of its own.
     assert found == {"verifiers/spark/frames.py", "onceproof/bench/stock_job.py"}
