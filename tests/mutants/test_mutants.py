@@ -17,8 +17,10 @@ from tests import packing
 from tests.mutants import damage
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.run import MODULES, Packs, divided, survivors
+from tests.mutants.test_without_spark import NAMES as JUDGED_WITHOUT_SPARK
 
 # For `make test`: every class and family, both modes, and changes that are harmless or leave something unknown.
+# A family of episodes may be left to test_without_spark.py, which judges all of its mutants in `make test`.
 COVERING = (
     *("skipped-by-a-reset", "processed-again-after-a-reset", "offset-in-no-transaction", "input-changed", "hung"),
     *("replica-with-other-bytes-under-equal-headers", "observer-saw-another-value", "fence-ignored", "doubled"),
@@ -30,11 +32,8 @@ COVERING = (
     *("info-committed", "offset-not-told", "replica-below-the-log-start"),
     *("wrong-number-field", "level-2-output-lost", "level-2-bait-read", "level-2-zombie-commits"),
     *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped", "tombstone-missed"),
-    *("effects-field-left-out", "episodes-amount-in-another-episode", "episodes-control-absent"),
-    *("episodes-lost-beside-a-held-row", "episodes-row-missing-after-64-s"),
-    *("requests-unanswered-without-its-row", "requests-lost-before-another-response", "overtaking-ruled-out"),
+    *("effects-field-left-out", "episodes-amount-in-another-episode", "requests-unanswered-without-its-row"),
     *("calls-charge-of-another-member", "invariants-row-gone", "mirrors-stale-record-last"),
-    *("requests-total-lacks-more-than-the-open-episode", "episodes-amount-that-no-repeats-add-up-to"),
     *("poison-passed-on-twice", "file-committed-twice", "batch-committed-twice", "acknowledged-commit-gone"),
     *("accepted-and-delivered-again", "locks-overlap", "start-offset-goes-back", "archived-too-early"),
     *("dead-letter-of-a-reject-removed", "dead-letter-repeated-after-its-end", "dead-letter-with-another-value"),
@@ -105,7 +104,8 @@ def test_mutant(judged, name, request):
 def test_the_covering_set_covers():
     mutants = [MUTANTS[name] for name in COVERING]
     assert {cls for each in mutants for cls in each.make()[1]} == set(get_args(FindingClass))
-    assert {each.change.__module__ for each in mutants} == {each.__name__ for each in MODULES}
+    families = {MUTANTS[name].change.__module__ for name in (*COVERING, *JUDGED_WITHOUT_SPARK)}
+    assert families == {each.__name__ for each in MODULES}
     assert {each.mode for each in mutants} == {"full", "ledger"}
     assert any(each.harmless for each in mutants) and any(each.unknown for each in mutants)
 
