@@ -33,6 +33,7 @@ def test_the_drafted_load_generates_the_same_records():
     assert sample_loads.generate(runpy.run_path("load.py")["orders"]) == json.loads(Path("../records.json").read_text())
 
 
+@pytest.mark.sampled(1)
 def test_the_run_of_the_draft_has_the_same_verdict(spark):
     run = Path("battery", campaign.read(Path("battery")).outcomes["no-faults"].run)
     then = onceproof.read_results(run)

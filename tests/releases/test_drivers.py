@@ -104,6 +104,7 @@ def test_the_command_that_repeats_a_plan_names_a_copy_beside_it(tmp_path):
     assert scenarios.repeat_command is lookup.repeat_command
 
 
+@pytest.mark.long
 def test_old_names_under_pytest_after_onceproof_was_imported(tmp_path):
     (tmp_path / "test_it.py").write_text("""
 def test_it():

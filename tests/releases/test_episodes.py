@@ -82,6 +82,7 @@ def test_an_invalid_run_is_shown(project):
     assert f"invalid: {PROJECTS[project][1]}" in (run / "report.html").read_text()
 
 
+@pytest.mark.sampled(1)
 @EACH_PROJECT
 def test_an_invalid_run_has_the_same_findings(spark, project):
     _, cls, cause = PROJECTS[project]
@@ -89,6 +90,7 @@ def test_an_invalid_run_has_the_same_findings(spark, project):
     assert {(finding.cls, finding.cause.name) for finding in findings} == {(cls, cause)}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("name", "verdict"), REPLAYS.items())
 def test_a_run_with_an_invariant_or_several_programs_has_the_same_verdict(spark, unpack, release, name, verdict):
     assert judge_again(unpack(f"{release}-stored") / "replays" / name).verdict == verdict

@@ -29,6 +29,7 @@ def test_an_old_module_has_the_names_of_its_successors(old):
     assert set(names) <= set(dir(module))
 
 
+@pytest.mark.long
 def test_an_old_package_lists_a_module_that_is_imported_later():
     program = "import onceproof.suite.explore as old, onceproof.suite.campaigns.explore.cells; print(dir(old))"
     assert "'cells'" in subprocess.check_output([sys.executable, "-c", program], text=True, timeout=60)
@@ -64,6 +65,7 @@ def test_a_star_import_and_python_m_know_old_names(tmp_path):
     assert (tmp_path / "reference" / "commands.md").exists()
 
 
+@pytest.mark.long
 def test_old_names_are_there_when_pytest_is_started_by_a_program(tmp_path):
     """pytest puts its own finder ahead of the one that `import onceproof` has installed."""
     (tmp_path / "test_it.py").write_text("def test_it():\n    from onceproof.harness.model.contract import BAIT")

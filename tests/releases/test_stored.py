@@ -33,7 +33,7 @@ def evidence(folder):
 @pytest.mark.parametrize(
     ("release", "name"), [pytest.param(*each, marks=() if each in GATE else pytest.mark.long) for each in EACH]
 )
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_a_recorded_run_is_valid_and_has_a_report(spark, unpack, release, name):
     tree, first = unpack(release), release == "1034e51"
     folder = tree / "tests/mutants/runs" / name

@@ -39,7 +39,7 @@ def test_a_folder_is_shown(stored, name):
 
 
 @pytest.mark.parametrize("name", [pytest.param("run", marks=pytest.mark.long), "audit", "reconciliation"])
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_a_folder_has_the_same_verdict(spark, stored, name):
     def tables():
         return evidence(Path(name, "tables"))

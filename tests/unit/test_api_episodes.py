@@ -33,6 +33,7 @@ def test_what_a_call_leaves_as_an_effect():
     ]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("answers", "still_open"),
     [

@@ -116,6 +116,7 @@ def test_a_replica_that_has_lost_its_end(tmp_path: Path) -> None:
     assert judged(one, other) == ([], ["out/0 on broker 2 ends at 11, below its high watermark 22"])
 
 
+@pytest.mark.long
 def test_directories_at_different_depths(tmp_path: Path) -> None:
     directory(tmp_path / "b1", out=committed(), states=decided())
     written = bytearray(committed())

@@ -144,6 +144,7 @@ def test_logs_that_do_not_fit_into_the_folder_are_judged_all_the_same(tmp_path, 
     assert "wrote this folder without tables" in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_what_a_running_broker_leaves_in_its_folders(tmp_path):
     """Preallocated segments, a segment beside the one that the cleaner has merged it into, a half-written batch."""
     made = history("out", transactions=20)[0]

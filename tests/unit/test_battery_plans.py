@@ -37,6 +37,7 @@ def under(file, name):
     return scenario.parse(tomllib.loads(text_of(file, name)), where="test")
 
 
+@pytest.mark.long
 def test_each_output_fails_in_each_way_that_it_can(described):
     file, loaded = described(workload={"database": "postgresql"})
     made = [under(file, name) for name in battery_plans.suited(loaded)]

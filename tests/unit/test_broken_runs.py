@@ -135,7 +135,7 @@ TABLES = list(_tables())
 
 
 @pytest.mark.parametrize("case", TABLES, ids=[each.name for each in TABLES])
-@pytest.mark.sampled(6)
+@pytest.mark.sampled(2)
 def test_damaged_tables_are_refused(
     judged: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], case: Broken
 ) -> None:

@@ -47,6 +47,7 @@ def test_the_cause_is_the_mistake(runs, mistake):
         assert {int(each) for each in re.findall(r"worker-(\d)", cause.says)} == set(cause.workers)
 
 
+@pytest.mark.sampled(10)
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monkeypatch, caplog):
     monkeypatch.setattr(attribution, "MISTAKES", [each for each in attribution.MISTAKES if each.name != mistake])

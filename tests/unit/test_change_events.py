@@ -59,6 +59,7 @@ def publish_as_mysql(world, order):
     world.produce("changes", order["id"], {"op": "c", "before": None, "after": order, "source": source})
 
 
+@pytest.mark.long
 def test_one_yes_settles_a_binary_log_and_hides_no_loss_and_no_duplicate(tmp_path):
     service = Service(tmp_path, "", per_record(publish_as_mysql))
     effects = service.draft(yes=["log-positions"])["effects"]

@@ -28,6 +28,7 @@ def saved(tmp_path_factory):
     return save
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize("codec", ["utf-8", "utf-16-le", "utf-16-be"])
 def test_a_byte_order_mark_says_the_encoding(saved, codec, newline):
@@ -148,6 +149,7 @@ def jaas(options):
     return f"{SASL}sasl.jaas.config={LOGIN} username=me {options}"
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize(
     ("text", "says"),
     [

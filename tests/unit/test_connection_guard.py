@@ -139,6 +139,7 @@ def folder():
         yield Path(name).resolve()
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     "name",
     ["mysql.sock", "mysqld.sock", ".s.PGSQL.5432", "redis-server.sock", "mongodb-27017.sock", "run/valkey/6379"],

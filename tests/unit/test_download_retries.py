@@ -21,6 +21,7 @@ def short_pauses(monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("status", "by_date"), [(429, False), (503, True)])
 def test_a_busy_server_is_asked_again_when_it_says(tmp_path, status, by_date):
     asked = []
@@ -37,6 +38,7 @@ def test_a_busy_server_is_asked_again_when_it_says(tmp_path, status, by_date):
     assert ((tmp_path / "a.jar").read_bytes(), len(asked)) == (b"content", 2)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("status", "attempts"), [(429, 3), (500, 3), (401, 1), (404, 1)])
 def test_a_download_gives_up(tmp_path, status, attempts):
     asked = []

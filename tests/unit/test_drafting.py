@@ -68,6 +68,7 @@ def test_the_first_output_is_one_that_the_program_writes(tmp_path):
     assert list(service.draft(given_topics=["orders", "dlq"])["outputs"]) == ["stored", "dlq"]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("commits", ["member", "outsider"])
 def test_offsets_outside_the_transaction_stay_a_mistake(service, commits):
     assert "position" not in service.draft(traffic={"commits": {commits}})["app"]
@@ -94,6 +95,7 @@ def test_an_output_beside_the_transaction_stays_a_mistake(tmp_path):
     assert service.draft(traffic={"in_transactions": {"out"}}, yes=["*"])["app"]["transactional"] is False
 
 
+@pytest.mark.long
 def test_a_guarantee_that_the_user_has_named_is_not_asked_for(service):
     plain = {"in_transactions": set(), "commits": {"member"}}
     command = {"command": ("sh", "{bootstrap}"), "folder": service.folder}
@@ -122,6 +124,7 @@ def test_an_option_may_name_a_question_as_an_earlier_release_did():
     assert (answers.open, answers.unused) == ([], [])
 
 
+@pytest.mark.long
 def test_a_program_with_checkpoints_and_no_group_is_ready_when_it_reads(service):
     start = Start(command=("sh", "{bootstrap}", "{state}"), folder=service.folder)
     found = service.draft(traffic={"commits": {"outsider"}}, start=start, protocols=set(), assigned=set())
@@ -129,6 +132,7 @@ def test_a_program_with_checkpoints_and_no_group_is_ready_when_it_reads(service)
     assert (found["workload"]["workers"], service.questions) == (1, {})
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("used", "env", "workers"),
     [
@@ -143,6 +147,7 @@ def test_two_instances_never_share_a_transactional_id(service, used, env, worker
     assert (found["app"]["env"], found["workload"]["workers"]) == (env, workers)
 
 
+@pytest.mark.long
 def test_a_folder_of_state_is_new_in_each_run_and_other_files_and_servers_are_named(service):
     footprint = Footprint(_began=time.time() - 1)
     folder = service.folder / "program"
@@ -260,6 +265,7 @@ def copies_all(world, batch):
         world.produce("out", record["key"], record["value"])
 
 
+@pytest.mark.long
 def test_a_program_that_reads_only_partition_0_gets_one_question(tmp_path):
     service = Service(tmp_path, "", copies_all)
     service.draft(traffic={"fetched": {"orders": {0}}})
@@ -268,6 +274,7 @@ def test_a_program_that_reads_only_partition_0_gets_one_question(tmp_path):
     assert (orders["partitions"], orders["never"]) == (1, ["new-partition"])
 
 
+@pytest.mark.long
 def test_a_draft_runs_from_the_folder_above_it(tmp_path, monkeypatch, capsys):
     Service(tmp_path, "", copies_all).draft()
     monkeypatch.chdir(tmp_path)
@@ -343,6 +350,7 @@ def test_an_id_in_angle_brackets_is_no_xml():
     assert list_fields({"key": "<m17@example.com>"}) == [("key", "<m17@example.com>")]
 
 
+@pytest.mark.long
 def test_a_program_that_stops_at_poison_is_asked_whether_its_input_has_any(service):
     stop = Breakdown(record="poison", exits=False, error="Task failed")
     service.draft(breakdown=stop)
@@ -352,6 +360,7 @@ def test_a_program_that_stops_at_poison_is_asked_whether_its_input_has_any(servi
     assert "never" not in service.draft(breakdown=stop, no=["orders.poison"])["inputs"]["orders"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("record", "never"), [("tombstone", ["tombstone"]), ("poison", ["tombstone", "poison"])])
 def test_the_question_about_an_exit_at_an_odd_record_needs_no_answer(service, record, never):
     crash = Breakdown(record=record, exits=True, error="TypeError: None")
@@ -361,6 +370,7 @@ def test_the_question_about_an_exit_at_an_odd_record_needs_no_answer(service, re
     assert service.draft(breakdown=crash, yes=[f"orders.{record}"])["inputs"]["orders"]["never"] == never
 
 
+@pytest.mark.long
 def test_nobody_is_asked_whether_a_waived_topic_may_repeat(tmp_path):
     service = Service(tmp_path, "", copies_all)
     start = Start(command=("sh", "{bootstrap}"), folder=tmp_path, waivers=("out",))
@@ -377,6 +387,7 @@ def test_ids_that_must_exist_are_left_alone_after_one_refusal():
     assert search.next(candidates) == {("in", "value.id")}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("keys", [{"has_driver": False}, {"env": {"URL": "jdbc:h2:file:{state}/db"}}])
 def test_an_embedded_database_is_left_out_only_by_a_waiver(tmp_path, keys):
     service = Service(tmp_path, "", copies_all)
@@ -386,6 +397,7 @@ def test_an_embedded_database_is_left_out_only_by_a_waiver(tmp_path, keys):
     assert list(service.draft(start=start, yes=["database"])["effects"]["waive"]) == ["the embedded database"]
 
 
+@pytest.mark.long
 def test_one_question_covers_the_repeats_of_all_topics_and_an_option_may_name_each(tmp_path):
     service = copier(tmp_path, "out", "audit")
     plain = {"in_transactions": set(), "commits": {"member"}}
@@ -416,6 +428,7 @@ def test_a_draw_in_a_few_episodes_raises_one_question_with_the_two_values(tmp_pa
     assert list(service.questions) == ["differences"]
 
 
+@pytest.mark.long
 def test_nothing_is_asked_that_a_waiver_has_answered(service):
     start = Start(command=("sh", "{bootstrap}"), folder=service.folder, waivers=("127.0.0.1:*",))
     service.draft(start=start, calls=[("127.0.0.1", 6379)])

@@ -7,6 +7,7 @@ import pytest
 
 from onceproof.harness.episodes import copies
 from onceproof.harness.episodes.renaming import Renaming
+from tests import gate
 from tests.drawn.services import drawing, report, trials, truth
 from tests.drawn.services.world import World
 
@@ -35,9 +36,9 @@ def _first_service(family, **traits):
     raise AssertionError(f"none of the {family} has {traits}")
 
 
-@pytest.fixture(scope="module")
-def judged():
-    return [trials.run(seed) for seed in _SEEDS]
+@pytest.fixture(scope="module", params=gate.only([30], [30, len(_SEEDS)]))
+def judged(request):
+    return [trials.run(seed) for seed in _SEEDS[: request.param]]
 
 
 def test_no_correct_service_is_invalid_and_no_damaged_one_is_valid(judged):

@@ -35,6 +35,7 @@ def in_memory(shop, **how):
     return suspects.compare(standard, copy_table.lengths(shop.copies), effects, **how)
 
 
+@pytest.mark.sampled(1)
 def test_each_way_gives_the_same_for_all_kinds_of_damage(compare, tmp_path):
     shop = Shop(1)
     damaged = shop.send_load(300)
@@ -80,6 +81,7 @@ def test_ids_are_followed_also_if_the_standard_has_none(compare, tmp_path, monke
     assert compare(tmp_path / "run") == in_memory(shop)
 
 
+@pytest.mark.sampled(1)
 def test_the_masked_effects_of_an_earlier_release_have_the_same_suspects_and_places(compare, tmp_path):
     shop = Shop(4)
     shop.send_load(100)

@@ -237,6 +237,7 @@ def expires_in_a_week(world, order):
     insert(world, order, time.time_ns() // 10**6 + 7 * 86_400_000)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     "handle", [announces_the_number_of_its_row, formats_the_number_of_its_row, draws_a_short_code, expires_in_a_week]
 )

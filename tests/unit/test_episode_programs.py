@@ -113,7 +113,7 @@ TWINS = {
 
 @pytest.mark.parametrize("name", TWINS)
 @pytest.mark.parametrize("deduplicates", [True, False])
-@pytest.mark.sampled(8)
+@pytest.mark.sampled(2)
 def test_a_redelivery_is_found_unless_the_program_deduplicates(tmp_path, name, deduplicates):
     samples, handle, damaged = TWINS[name]
 
@@ -145,6 +145,7 @@ def test_the_loss_of_a_step_that_later_ones_overwrite_shows_in_the_episodes_that
     assert found == {(2, "dropped", (1,))}
 
 
+@pytest.mark.long
 def test_an_amount_that_a_batch_overwrites_is_asked_about_and_not_masked(tmp_path):
     def program(world, batch):
         before = dict(world.sql("SELECT name, amount FROM sums"))
@@ -186,6 +187,7 @@ def always_retries(world, order):
         world.produce("out", order["id"], {**order, "attempt": attempt})
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("program", "question"),
     [

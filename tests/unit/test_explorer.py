@@ -88,6 +88,7 @@ def during(bad, delay=0, lasts=1):
     return damage
 
 
+@pytest.mark.long
 def test_a_correct_application_needs_few_runs(tmp_path):
     paper = Paper(tmp_path)
     state = paper.explore()
@@ -103,7 +104,7 @@ def test_a_correct_application_needs_few_runs(tmp_path):
 
 @pytest.mark.parametrize("damage", [during([BAD]), during([BAD], delay=1), during([BAD], lasts=10)])
 @pytest.mark.parametrize("placed", [True, False])
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_only_the_cell_that_is_invalid_alone_is_unsafe(tmp_path, damage, placed):
     paper = Paper(tmp_path, damage, placed=placed)
     state = paper.explore()
@@ -113,11 +114,13 @@ def test_only_the_cell_that_is_invalid_alone_is_unsafe(tmp_path, damage, placed)
     assert not state.unexplained
 
 
+@pytest.mark.long
 def test_a_cell_in_the_streak_of_another_is_found_too(tmp_path):
     bad = [BAD, OTHER, "EndTxn:fenced", "begun:pause"]
     assert not_safe(Paper(tmp_path, during(bad, lasts=100)).explore()) == dict.fromkeys(bad, "unsafe")
 
 
+@pytest.mark.long
 def test_cells_that_are_all_unsafe_stop_sharing_runs(tmp_path):
     paper = Paper(tmp_path, lambda ids: list(range(len(ids))))
     state = paper.explore(only=["EndTxn"], skip=["*:late"])
@@ -178,6 +181,7 @@ def test_the_table_keeps_the_rows_of_libraries_that_were_not_explored(tmp_path):
     )
 
 
+@pytest.mark.long
 def test_it_resumes_with_what_is_left(tmp_path):
     first = Paper(tmp_path)
     assert {each.request for each in first.explore(only=["EndTxn"]).cells if each.status == "safe"} == {"EndTxn"}

@@ -38,6 +38,7 @@ def load(monkeypatch, example):
     return scenario.load(path)
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("framework", [*FRAMEWORKS, *SINKS])
 def test_init_writes_a_description_with_exactly_its_files_and_a_test(tmp_path, monkeypatch, framework):
     monkeypatch.chdir(tmp_path)

@@ -13,6 +13,7 @@ from onceproof.tools import frameworks as command
 from tests.unit.test_battery import ACKS, tried
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("name", framework_table.EXAMPLES)
 def test_each_cell_is_a_scenario(name, monkeypatch, tmp_path):
     example = framework_table.EXAMPLES[name]

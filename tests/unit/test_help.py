@@ -76,6 +76,7 @@ def test_the_help_of_battery_explains_a_plan_once(capsys):
     assert " ".join(printed(capsys, "battery").split()).lower().count("a named set of faults") == 1
 
 
+@pytest.mark.sampled(8)
 @pytest.mark.parametrize("name", COMMANDS)
 def test_every_help_begins_with_what_the_command_does_and_examples_that_parse(capsys, monkeypatch, name):
     monkeypatch.setenv("COLUMNS", "80")

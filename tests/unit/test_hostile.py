@@ -375,7 +375,7 @@ SCENARIOS = [*_numbers(), *_faults(), *_tables(), *_texts(), *_apps()]
 
 
 @pytest.mark.parametrize(("text", "says"), [each[1:] for each in SCENARIOS], ids=[each[0] for each in SCENARIOS])
-@pytest.mark.sampled(100)
+@pytest.mark.sampled(30)
 def test_a_bad_scenario_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, says: str) -> None:
     path = tmp_path / "x.toml"
     path.write_text(text, encoding="utf-8")
@@ -477,6 +477,7 @@ OPTIONS = [
 ]
 
 
+@pytest.mark.sampled(30)
 @pytest.mark.parametrize(("arguments", "says"), OPTIONS, ids=[" ".join(each)[:50] for each, _ in OPTIONS])
 def test_a_bad_option_is_refused(
     capsys: pytest.CaptureFixture[str], arguments: list[str], says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -35,6 +35,7 @@ def test_a_seed_draws_the_same_runs():
     assert list(drawn(8)) == list(drawn(8))
 
 
+@pytest.mark.long
 def test_sixty_runs_have_every_kind_of_ingredient_and_each_has_few():
     runs = list(drawn(60))
     faults = [fault for each, _ in runs for fault in each.faults]

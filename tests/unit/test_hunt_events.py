@@ -51,6 +51,7 @@ def test_an_exception_the_errors_of_its_clients_and_the_stall_are_one_result(hun
     assert new.expect.keys() == {"verdict", "client_error"}
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("name", WITH_BUGS)
 def test_each_recogniser_stands_alone(hunted_runs, monkeypatch, name):
     run, every = StoredRun(hunted_runs / name), known.KNOWN
@@ -61,6 +62,7 @@ def test_each_recogniser_stands_alone(hunted_runs, monkeypatch, name):
         assert each.name in kinds(run)
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("name", WITH_BUGS)
 def test_a_stall_of_another_partition_is_new(hunted_runs, name):
     run = with_stall(StoredRun(hunted_runs / name), "replica-out-of-sync", ("other", 0))
@@ -129,6 +131,7 @@ def test_a_documented_limit_of_a_run_covers_only_findings_whose_records_it_has_a
     assert explained(replace(duplicate, count=1, samples=[other])) is None
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("bug", [each for each in known.KNOWN if each.diagnosis], ids=lambda each: each.name)
 def test_each_bug_that_we_found_has_a_ticket_with_a_scenario_that_loads(hunted_runs, bug):
     run = StoredRun(hunted_runs / next(name for name, shown in SHOWN.items() if bug.name in shown))

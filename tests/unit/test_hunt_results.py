@@ -120,6 +120,7 @@ def as_of_another_broker(folder):
     return run
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("name", SHOWN)
 def test_another_broker_is_excused_only_by_what_its_clients_and_its_markers_show(runs, name):
     anywhere = {"the expiry in an abort", *["KAFKA-17754"] * (name != "late-end")}  # which was kept without markers
@@ -168,7 +169,7 @@ WITH_BUGS = [name for name, shown in SHOWN.items() if shown]
 
 @pytest.mark.parametrize("name", WITH_BUGS)
 @pytest.mark.parametrize("cls", ["lost", "duplicate"])
-@pytest.mark.sampled(10)
+@pytest.mark.sampled(2)
 def test_records_of_another_topic_are_new(runs, name, cls):
     samples = [{"topic": "other", "partition": 0, "offset": each} for each in range(5000)]
     assert planted(StoredRun(runs / name), cls, *samples) == SHOWN[name] | {cls: "new"}
@@ -187,6 +188,7 @@ def test_a_record_of_a_transaction_that_no_bug_has_reached_is_new(runs, name, cl
     assert planted(run, cls, sample)[cls] == "new"
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("name", WITH_BUGS)
 def test_a_fence_without_a_successor_or_a_time_out_is_new(runs, name):
     run = StoredRun(runs / name)

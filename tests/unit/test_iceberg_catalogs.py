@@ -139,6 +139,7 @@ def test_a_silent_server_is_not_waited_for(lake, monkeypatch, key):
         assert refusal(lake, **OAUTH, **{key: url}).endswith("does not answer: timed out")
 
 
+@pytest.mark.long
 def test_vended_keys_are_renewed_while_a_scan_is_read(lake):
     lake.lasts_s = 2
     scan = opened(lake, **OAUTH).read(None)

@@ -47,6 +47,7 @@ def drops_one_and_repeats_another(world, batch):
     world.deliver([*batch[1:], batch[-1]])
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize("given", [DRAWN, TYPED])
 @pytest.mark.parametrize("form", FORMS)
 def test_a_uuid(tmp_path, given, form):

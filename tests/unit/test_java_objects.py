@@ -4,6 +4,7 @@ import gc
 import threading
 
 import psutil
+import pytest
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.memory import collector_paused
@@ -14,6 +15,7 @@ def jvm_process(gateway):
     return next(each for each in (started, *started.children()) if each.name() == "java")
 
 
+@pytest.mark.long
 def test_a_collection_ends_while_the_jvm_is_frozen(spark):
     gateway = spark.sparkContext._gateway
     objects = gateway.java_gateway_server.getGateway().getBindings()

@@ -4,6 +4,8 @@ import multiprocessing
 import socket
 from concurrent.futures import ProcessPoolExecutor
 
+import pytest
+
 from onceproof.harness.model.spec import WorkloadSpec
 from onceproof.workloads.clients.java.calls import partition_of
 from onceproof.workloads.clients.java.reader import Reader
@@ -32,6 +34,7 @@ def rewound(port):
     return found
 
 
+@pytest.mark.long
 def test_a_revoked_partition_is_not_rewound_although_the_client_still_lists_it():
     with socket.socket() as unused, ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as own_jvm:
         unused.bind(("127.0.0.1", 0))

@@ -69,6 +69,7 @@ def circles(root):
             return found
 
 
+@pytest.mark.long
 def test_no_file_imports_itself_through_others():
     root = Path(onceproof.__file__).parent
     assert (

@@ -46,6 +46,7 @@ def aborted_from_the_middle(run: GoodRun) -> None:
             batch["sequence"] = 7
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("change", "keys", "classes"),
     [

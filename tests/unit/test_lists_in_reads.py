@@ -22,6 +22,7 @@ def service(tmp_path, monkeypatch):
     return draft
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("fault", "first_status", "wrap", "findings"),
     [
@@ -65,6 +66,7 @@ def test_a_saga_may_compensate_by_emptying_a_list(service):
     assert api.findings("time-out") == {("api GET /bookings/:id", "ends-otherwise")}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("guarantee", ["at-least-once", "at-most-once"])
 def test_a_repeated_removal_is_no_loss(service, guarantee):
     def handle(world, request):

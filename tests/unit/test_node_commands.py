@@ -147,6 +147,7 @@ def test_a_doubtful_record_is_not_run(tmp_path, mode, text, says):
     assert says in said[0] and not (tmp_path / "started").exists()
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("kill", "says"),
     [

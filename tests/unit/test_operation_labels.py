@@ -248,6 +248,7 @@ def test_the_calls_of_opensearch(sent, label):
     assert labels_in_any_pieces(OpenSearchReader, sent) == [label]
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     "new_reader",
     [PostgreSqlReader, MySqlReader, RedisReader, MongoDbReader, HttpReader, ClickHouseReader, OpenSearchReader],

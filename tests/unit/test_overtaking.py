@@ -96,6 +96,7 @@ def test_an_order_that_leaves_nothing_behind_a_gateway_is_lost_if_no_other_order
     assert ("placed", "lost") in api.findings("leaves-nothing")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("announces", [False, True])
 def test_what_a_late_product_cannot_explain_is_found(system, announces):
     api = system(PRODUCT, ORDER, SIGNUP, announces=announces)

@@ -199,6 +199,7 @@ def test_the_plugin_adds_only_what_has_its_prefix_or_was_released(site: Path, pr
     ]
 
 
+@pytest.mark.long
 def test_a_project_without_chaos_tests_sees_nothing_of_it(site: Path, project: Path) -> None:
     done = run(site, project, *_PYTEST, "-m", "not chaos", "--strict-markers", "-n1", "-p", "xdist.plugin")
     assert done.returncode == 0, done.stdout

@@ -92,6 +92,7 @@ def test_a_string_in_a_call_is_looked_for_as_that_of_a_marker(tmp_path, folder, 
     assert says in done.stdout
 
 
+@pytest.mark.long
 def test_an_unknown_key_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(_TESTS)
     (tmp_path / "conftest.py").write_text(_NEWEST)

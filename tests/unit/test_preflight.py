@@ -104,6 +104,7 @@ def test_it_is_refused_by_run_and_by_check(
     assert refuse(capsys, ["check", str(path)]) == told
 
 
+@pytest.mark.long
 def test_check_says_it_of_each_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     good, bad, worse = (tmp_path / name for name in ("good.toml", "bad.toml", "worse.toml"))
     good.write_text(table("cluster.features", '"transaction.version" = 1'))
@@ -208,6 +209,7 @@ def test_wrong_sql_is_refused(spark: SparkSession, tmp_path: Path, part: str, sq
     assert SQL[part][sql] in str(refused.value)
 
 
+@pytest.mark.long
 def test_the_sql_of_every_registered_workload_is_accepted(spark: SparkSession) -> None:
     for name in registry.names("workload"):
         sql_analysis.analyse(spark, with_workload(name))

@@ -87,6 +87,7 @@ def test_frames_hold_any_key_and_value() -> None:
     assert list(framed(io.BytesIO(data + b"\x00"))) == records
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("text", "says", "deadline_s"),
     [

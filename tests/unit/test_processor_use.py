@@ -5,6 +5,8 @@ import sys
 import time
 from dataclasses import replace
 
+import pytest
+
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.processor_use import ProcessorUse
 from onceproof.harness.model.pipelines.pipeline import Stage
@@ -19,6 +21,7 @@ sys.stdin.readline()
 """
 
 
+@pytest.mark.long
 def test_a_process_is_warming_up_until_it_rests():
     with subprocess.Popen([sys.executable, "-c", BUSY_UNTIL_TOLD], stdin=subprocess.PIPE, bufsize=0) as program:
         use = ProcessorUse(lambda: program.pid, every_s=0.5)

@@ -251,6 +251,7 @@ def test_the_dark_mode_and_a_phone(browser: Chrome, tmp_path: Path) -> None:
         browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": []})
 
 
+@pytest.mark.long
 @in_a_browser
 def test_the_commits_of_a_store_are_drawn_beside_the_transactions(browser, tmp_path):
     folder = unpacked("recordings/causes", tmp_path) / "zombie-commit"

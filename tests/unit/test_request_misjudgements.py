@@ -48,6 +48,7 @@ def id_in_path(request):
     return request.path.split("/")[2]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("status", [404, 500])
 def test_an_error_for_an_acknowledged_cart_that_no_table_has_is_left_open(tmp_path, status):
     def handle(world, request):

@@ -61,6 +61,7 @@ def atomic(world, request):
     return (503 if world.is_hit("error-after") else 409 if world.is_hit("conflict-after") else 201), None
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("fault", ["before", "after", "error-after", "sold-out", "throttled", "hang-up"])
 def test_a_request_without_an_answer_may_have_all_of_its_effects_or_none(tmp_path, fault):
     api = drafted(tmp_path, atomic)
@@ -104,6 +105,7 @@ def test_an_error_inside_a_200_is_no_acknowledgement(tmp_path):
     assert drafted(tmp_path, handle).verdict("database") == "unknown"
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("read", [READ, "\n###\nGET /orders\n"])
 def test_state_that_only_the_api_shows_is_compared(tmp_path, read):
     def handle(world, request):

@@ -91,7 +91,7 @@ ENVELOPES = {
 
 @pytest.mark.parametrize("name", ["scans.json", "scans.jsonl", "scans.txt", "scans"])
 @pytest.mark.parametrize("tool", ENVELOPES)
-@pytest.mark.sampled(10)
+@pytest.mark.sampled(3)
 def test_a_tools_json_is_read_whatever_the_name_and_layout(tool, name):
     rows = [ENVELOPES[tool]] * 2
     for text in (lines(*rows), lines(*rows, indent="\t"), lines(rows), lines(rows, indent=2), lines({"results": rows})):
@@ -120,6 +120,7 @@ def test_the_console_consumers_columns(prefix, key, headers, name):
         assert read(data, name=name).records == [Content(key=key, value=VALUE, headers=headers)] * 2
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize(
     ("text", "option", "key", "value"),
     [

@@ -191,6 +191,7 @@ def test_the_java_serializer_finds_a_schema_with_a_oneof_and_a_map(url, client, 
             client.lookup_schema(subject, proto3(text.replace(old, new)))
 
 
+@pytest.mark.long
 def test_the_java_serializer_does_not_count_the_entries_of_maps_if_it_normalizes(url, client, topic):
     text = f"message Sale {{ repeated NAME tags = 1; {ENTRY} message Line {{ int32 number = 1; }} }}"
     for normalize, line in ((False, 1), (True, 0)):

@@ -43,6 +43,7 @@ def outbox(tmp_path, monkeypatch):
     return api
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("mistake", "lacking"),
     [
@@ -142,6 +143,7 @@ def test_a_retry_that_gets_the_usual_response_to_a_retry_is_acknowledged(tmp_pat
     assert (api.verdict("after"), api.verdict("marks-first")) == ("valid", "invalid")
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("column", ["real_estate", "status", "version", "cents"])
 @pytest.mark.parametrize("adds", ["cents", "one"])
 def test_a_sum_or_a_count_beside_other_data_is_found_whatever_its_name(tmp_path, column, adds):

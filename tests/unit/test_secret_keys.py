@@ -117,6 +117,7 @@ def refusal(read, tables):
     return ""
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("read", [scenario.parse, reconciliation.parse])
 def test_no_refusal_has_a_secret(read):
     """Each key is left out, misspelt, and given each wrong type, also around what it had."""

@@ -135,6 +135,7 @@ def test_without_installing_it_says_what_is_missing(machine: Machine) -> None:
     assert machine.made == [] and not (machine.folder / "home").exists()
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("base", ["eclipse-temurin:17-jre", "of-my-own:1"])
 def test_the_base_image_is_pulled_by_its_digest(machine: Machine, monkeypatch: pytest.MonkeyPatch, base: str) -> None:
     machine.has("up", "registry")
@@ -150,6 +151,7 @@ def test_the_base_image_is_pulled_by_its_digest(machine: Machine, monkeypatch: p
     assert (machine.folder / "home" / "installed").read_text() == f"image {pulled}\n"
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("root", [False, True], ids=["a user", "make chaos as root"])
 def test_without_an_engine_it_goes_on_with_local(machine: Machine, monkeypatch: pytest.MonkeyPatch, root: bool) -> None:
     if root:

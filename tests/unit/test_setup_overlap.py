@@ -112,6 +112,7 @@ def test_a_task_that_does_not_heed_the_signal_is_killed(tmp_path, monkeypatch):
     assert has_ended(tmp_path / "id")
 
 
+@pytest.mark.long
 def test_apt_is_waited_for(tmp_path, capfd):
     def apt():
         wait_for(tmp_path / "failed")

@@ -131,6 +131,7 @@ def not_valid(done):
     return {each.plan: each.verdict for each in done.tried if each.verdict != "valid"}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("jobs", "runs", "alone"), [(1, 5, FIRST[1:]), (3, 6, [])])
 def test_every_plan_has_a_row_a_report_and_a_command(paper, jobs, runs, alone):
     done = paper.battery(jobs)
@@ -163,6 +164,7 @@ def test_a_quick_battery_has_two_shared_runs_and_says_what_it_left(paper):
     assert set(paper.runs[-1][-3:]) == ODD
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("quick", [True, False])
 def test_only_a_quick_battery_does_not_wait_for_long_timeouts(paper, quick):
     paper.timeouts_s = 45
@@ -173,6 +175,7 @@ def test_only_a_quick_battery_does_not_wait_for_long_timeouts(paper, quick):
     assert "kill-worker@produced" in done.without_session
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("jobs", "finding", "alone"), [(3, LOST, False), (1, UNCAUSED, False), (3, UNCAUSED, True)])
 def test_a_plan_runs_alone_only_if_neighbours_may_have_caused_its_finding(paper, jobs, finding, alone):
     paper.bad, paper.finding = ["refuse-writes"], finding
@@ -199,6 +202,7 @@ def test_no_plan_is_valid_by_a_run_that_is_not(paper):
     assert runs["valid"].isdisjoint(runs["invalid"])
 
 
+@pytest.mark.long
 def test_a_finding_that_cannot_be_placed_is_found_by_halves(paper):
     paper.bad, paper.placed = ["rebalances"], False
     done = paper.battery()
@@ -207,7 +211,7 @@ def test_a_finding_that_cannot_be_placed_is_found_by_halves(paper):
 
 @pytest.mark.parametrize("placed", [True, False])
 @pytest.mark.parametrize("options", [{"first": True}, {"quick": True}])
-@pytest.mark.sampled(2)
+@pytest.mark.long
 def test_a_finding_is_shown_at_once_and_ends_the_search(paper, options, placed):
     paper.bad, paper.placed = ["refuse-writes"], placed
     done = paper.battery(**options)
@@ -228,7 +232,7 @@ def test_the_plan_after_which_episodes_were_seen_to_differ_is_tried_before_any_h
 
 @pytest.mark.parametrize("why", ["not placed", "several inputs"])
 @pytest.mark.parametrize("quick", [True, False])
-@pytest.mark.sampled(2)
+@pytest.mark.long
 def test_the_time_of_a_cause_names_its_plan_without_a_further_run(paper, why, quick):
     paper.bad, paper.timed = ["refuse-writes"], True
     paper.placed, paper.several_inputs = why != "not placed", why == "several inputs"
@@ -258,6 +262,7 @@ def test_an_interrupted_battery_tells_what_it_has_found(paper, capsys, tmp_path)
     assert "| a run with several cases | invalid: lost |" in (tmp_path / "summary").read_text()
 
 
+@pytest.mark.long
 def test_without_that_time_a_plan_of_several_inputs_runs_alone(paper):
     paper.bad, paper.several_inputs = ["refuse-writes"], True
     assert not_valid(paper.battery()) == {"refuse-writes": "invalid"}
@@ -378,6 +383,7 @@ def test_a_quick_battery_that_can_blame_no_plan_narrows_its_finding_to_the_fewes
     assert done.headline.startswith("FAILED: ")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("outcome", [{"missing": "nothing was refused"}, {"reason": "no commit of worker-0"}])
 def test_a_fault_without_effect_or_recovery_is_tried_alone(paper, outcome):
     paper.outcomes = {"refuse-writes": outcome}
@@ -386,6 +392,7 @@ def test_a_fault_without_effect_or_recovery_is_tried_alone(paper, outcome):
     assert not next(each for each in done.tried if each.plan == "refuse-writes").shared
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("cause", [Cause(name="stuck-at-record", says="It ends at that record."), None])
 def test_a_crash_at_odd_records_costs_the_other_plans_one_more_run(paper, cause):
     paper.crashes = dict.fromkeys(["tombstones", "poison"], Reason(kind="workload-error", says="ends", cause=cause))
@@ -433,6 +440,7 @@ def test_chosen_plans_keep_their_own_runs(paper):
 OWN = 'name = "mine"\nabout = "x"\n[workload]\nname = "copy"\n'
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     "text",
     [APP.read_text(), OWN, (APP.parent.parent / "postgresql" / "rows.toml").read_text()],

@@ -80,6 +80,7 @@ works(spark)
 """
 
 
+@pytest.mark.long
 def test_a_live_session_is_left_alone_and_a_stopped_one_gets_its_jvm_back() -> None:
     assert fresh.printed(_TURNS) == (
         "this process has the Spark session 'orders', and PySpark allows one at a time; stop it first, call "

@@ -57,6 +57,7 @@ def test_the_default_output_is_the_first_whose_commits_are_seen():
     )
 
 
+@pytest.mark.long
 def test_each_output_behind_the_proxy_has_the_plans_and_cells_that_suit_it(tmp_path):
     file = tmp_path / "app.toml"
     file.write_text(tomli_w.dumps(APP))

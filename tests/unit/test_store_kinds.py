@@ -68,6 +68,7 @@ def violations(source):
     return sorted({node.lineno for node in ast.walk(tree) if asks(node, constants, of_outputs=of_outputs)})
 
 
+@pytest.mark.long
 def test_nothing_asks_which_kind_a_store_is():
     files = {str(path.relative_to(ROOT)): path for each in FOLDERS for path in (ROOT / each).rglob("*.py")}
     sources = {name: path.read_text() for name, path in files.items() if not name.startswith(EXEMPT)}

@@ -133,6 +133,7 @@ def test_one_of_simultaneous_commits_to_the_catalog_wins_and_is_kept(servers, wr
     assert metadata["schemas"][0]["fields"] == SCHEMA["fields"]
 
 
+@pytest.mark.long
 def test_the_catalog_tells_its_clients_the_region(servers):
     assert ask(f"{servers.catalog().proxy.url(1)}/v1/config")[1]["defaults"]["s3.region"] == servers.s3().region
 

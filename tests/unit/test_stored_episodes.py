@@ -83,6 +83,7 @@ def drawn_record(shape, dice):
     return {"key": value(0), "value": value(shape.randrange(3))}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("seed", range(3))
 def test_a_template_gives_what_parsing_gives(seed):
     dice = random.Random(seed)

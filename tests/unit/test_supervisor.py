@@ -108,6 +108,7 @@ def test_a_command_that_is_killed(tmp_path: Path) -> None:
     assert not sleeping()
 
 
+@pytest.mark.long
 def test_a_command_that_is_killed_while_it_ends(tmp_path: Path) -> None:
     one = Instance(tmp_path, "sh", "-c", f"trap '' TERM\n{_FAMILY}", stop_s=30.0)
     group = one.spawned()

@@ -28,6 +28,7 @@ def await_episodes(monkeypatch, count_unusual, gap_s=0.0):
     return waiting.await_effects(sending, 1, lambda: gap_s, needs_commits=False)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("gap_s", [0.0, float("inf")], ids=["with pauses", "always busy"])
 def test_a_slow_program_has_time_as_long_as_it_finishes_episodes(monkeypatch, gap_s):
     began = time.monotonic()

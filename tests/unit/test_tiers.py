@@ -122,6 +122,7 @@ def test_tiers_need_segments_and_a_release_that_has_them(monkeypatch):
         search.new_hunt("3.9.0", "3.8.1", seed=1, tiered=True)
 
 
+@pytest.mark.long
 def test_each_run_of_a_tiered_hunt_has_tiers_and_some_runs_of_another():
     assert all("tiered" in each.cluster.aged for each, _ in drawn(11, tiered=True))
     assert 0 < sum("tiered" in each.cluster.aged for each, _ in drawn(44)) < 8

@@ -34,6 +34,7 @@ def our_home(tmp_path):
         yield home
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize("starter", STARTERS)
 @pytest.mark.parametrize("version", ["11", "25"])
 @pytest.mark.parametrize("has_home", [True, False])
