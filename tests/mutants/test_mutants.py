@@ -20,7 +20,7 @@ from tests.mutants.run import MODULES, Packs, divided, survivors
 from tests.mutants.test_without_spark import NAMES as JUDGED_WITHOUT_SPARK
 
 # For `make test`: every class and family, both modes, and changes that are harmless or leave something unknown.
-# A family of episodes may be left to test_without_spark.py, which judges all of its mutants in `make test`.
+# A family of episodes may be left to test_without_spark.py, which `make test` runs whole.
 COVERING = (
     *("skipped-by-a-reset", "processed-again-after-a-reset", "offset-in-no-transaction", "input-changed", "hung"),
     *("replica-with-other-bytes-under-equal-headers", "observer-saw-another-value", "fence-ignored", "doubled"),

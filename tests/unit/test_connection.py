@@ -2,7 +2,6 @@
 
 import json
 import re
-from pathlib import Path
 
 import pytest
 
@@ -12,8 +11,8 @@ from onceproof.harness.context.process import Child
 from onceproof.workloads.clients.java import calls as java
 from onceproof.workloads.clients.librdkafka import calls as librdkafka
 from onceproof.workloads.processes import generator, observer
+from tests.unit import source_trees
 
-ROOT = Path(__file__).parents[2]
 SERVERS = {"bootstrap.servers": "127.0.0.1:1"}
 MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SASL = {
@@ -138,8 +137,6 @@ def test_the_files_of_a_child_process_have_no_secret(tmp_path):
 
 def test_no_other_module_configures_bootstrap_servers():
     """`agreement` lists the key among those that a scenario must not set."""
-    folders = ("faults", "harness", "onceproof", "verifiers", "workloads")
-    files = {path.resolve() for folder in folders for path in (ROOT / folder).rglob("*.py")}
     key = re.compile(r"""["'](kafka\.)?(bootstrap\.servers|metadata\.broker\.list)["'=]""")
-    spelled = {str(path.relative_to(ROOT)) for path in files if key.search(path.read_text())}
+    spelled = {path for path, source in source_trees.sources().items() if key.search(source)}
     assert spelled == {"harness/base/connection.py", "harness/model/scenarios/agreement.py"}
