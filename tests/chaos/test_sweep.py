@@ -64,6 +64,7 @@ def described(folder, way, *, workers=1, **sweep):
     return file
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("way", "cause", "says"),
     [
@@ -72,18 +73,12 @@ def described(folder, way, *, workers=1, **sweep):
             "gap-between-writes",
             "sample 2: killed after `COMMIT of lines`, before `Produce to announced`.",
         ),
-        pytest.param(
+        (
             "line-by-line",
             "gap-between-writes",
             "sample 1: killed after `INSERT INTO lines`, before `INSERT INTO lines`.",
-            marks=pytest.mark.long,
         ),
-        pytest.param(
-            "commit-on-timer",
-            "commit-ahead-of-outputs",
-            "sample 2: killed before `COMMIT of lines`.",
-            marks=pytest.mark.long,
-        ),
+        ("commit-on-timer", "commit-ahead-of-outputs", "sample 2: killed before `COMMIT of lines`."),
     ],
 )
 def test_a_gap_is_found_with_its_operations_and_without_a_control_run(chaos, tmp_path, way, cause, says):
