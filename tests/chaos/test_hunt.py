@@ -21,11 +21,13 @@ def late(path, api, how, lasts_s=10):
 
 
 def test_random_transactions_are_valid_under_harmless_delays_on_each_path(tmp_path):
+    # Cold clients end few transactions at first, and an EndTxn is refused while the answer to a marker is held.
+    lasts_s = 30
     faults = [
-        late("clients", "EndTxn", "answer-lost"),
-        late("brokers", "WriteTxnMarkers", "answer-held"),
-        late("controllers", "BrokerHeartbeat", "reset"),
-        late("clients", "Produce", "held"),
+        late("clients", "EndTxn", "answer-lost", lasts_s),
+        late("brokers", "WriteTxnMarkers", "answer-held", lasts_s),
+        late("controllers", "BrokerHeartbeat", "reset", lasts_s),
+        late("clients", "Produce", "held", lasts_s),
         {"name": "move-leaders", "topic": "output", "at_s": 1},
     ]
     mix = dict.fromkeys(("aborts", "empty", "splits", "seeks"), 0.2)
