@@ -24,7 +24,8 @@ def test_committed_offsets_are_read_after_the_coordinator_was_away_for_long(chao
     brokers = chaos_cluster.bootstrap(topology.OBSERVER_LANE)
     chaos_cluster.patient_admin.create_topics(["away"], partitions=1, replicas=3, config={})
     with closing(Consumer({"bootstrap.servers": brokers, "group.id": "away"})) as consumer:
-        consumer.commit(offsets=[TopicPartition("away", 0, 7)], asynchronous=False)
+        offsets = [TopicPartition("away", 0, 7)]
+        until("the commit", lambda: consumer.commit(offsets=offsets, asynchronous=False), deadline_s=60)
     reachable = []
     with closing(Forwarder(("127.0.0.1", 0), lambda _: ",".join(reachable))) as door:
         source = {"name": "input", "input": "away", "bootstrap": f"127.0.0.1:{door.server_address[1]}"}
