@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -24,6 +24,7 @@ from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.pool import lease
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
+from onceproof.harness.model.workload import Source
 from onceproof.tools.marked_table import MarkedTable
 from onceproof.workloads.clients import ClientError, Reader, Writer
 from onceproof.workloads.clients.drivers import driver
@@ -63,14 +64,11 @@ class Party:
         made.start()
         return made
 
-    def read(self, isolation: str, seconds: float = 2.0) -> int:
-        """The number of records that a consumer reads from the beginning of the topic."""
-        reader = self.reader(isolation=isolation, fixed=[0], group=f"{self.name}-{isolation}")
-        deadline, found = time.monotonic() + seconds, 0
-        while time.monotonic() < deadline:
-            found += len(reader.poll().records)
-        reader.close()
-        return found
+    def expect_committed(self, records: int) -> None:
+        """Assert that the topic has so many committed records, once its open transactions are decided."""
+        with closing(self.reader(fixed=[0], group=f"{self.name}-counts")) as reader:
+            found = len(list(reader.read_all(self.name, 0)))
+        assert found == records, f"{found} committed records in place of {records}"
 
     def sent(self, writer: Writer, records: int = 1) -> None:
         """Begin a transaction and send records."""
@@ -106,6 +104,18 @@ def _refused(call: Callable[[], Any]) -> ClientError:
     except ClientError as error:
         return error
     raise AssertionError("nothing was refused")
+
+
+def _polled(reader: Reader, *, at_least: int) -> int:
+    """Poll until so many records have come, and return how many have."""
+    records = list[Source]()
+
+    def has_enough() -> bool:
+        records.extend(reader.poll().records)
+        return len(records) >= at_least
+
+    until(f"{at_least} records", has_enough, deadline_s=20, every_s=0.01)
+    return len(records)
 
 
 def _told(error: ClientError) -> str:
@@ -151,7 +161,7 @@ def id_expired(party: Party) -> str:
     successor = party.writer()
     party.sent(successor)
     successor.commit()
-    assert party.read("read_committed") == 2
+    party.expect_committed(2)
     return _told(error)
 
 
@@ -161,7 +171,8 @@ def fenced_by_epoch(party: Party) -> str:
     party.sent(old)
     party.writer()
     error = _refused(old.commit)
-    assert error.fatal and party.read("read_committed") == 0, error
+    assert error.fatal, error
+    party.expect_committed(0)
     return _told(error)
 
 
@@ -176,7 +187,7 @@ def fenced_by_generation(party: Party) -> str:
     error = _refused(lambda: writer.send_offsets(party.name, {0: (0, 1)}, "", stale))
     assert not error.fatal and error.abortable, error
     writer.abort()
-    assert party.read("read_committed") == 0
+    party.expect_committed(0)
     party.sent(writer)
     writer.commit()
     return _told(error)
@@ -184,11 +195,20 @@ def fenced_by_generation(party: Party) -> str:
 
 def stable_offset(party: Party) -> str:
     """A read_committed reader waits at the last stable offset, and a read_uncommitted one does not."""
-    writer = party.writer()
+    writer = party.writer(transaction_timeout_ms=60_000)
     party.sent(writer)
-    assert (party.read("read_committed"), party.read("read_uncommitted")) == (0, 1)
     writer.commit()
-    assert party.read("read_committed") == 1
+    party.sent(writer)
+    committed = party.reader(fixed=[0], group=f"{party.name}-committed")
+    uncommitted = party.reader(isolation="read_uncommitted", fixed=[0], group=f"{party.name}-uncommitted")
+    with closing(committed), closing(uncommitted):
+        assert _polled(uncommitted, at_least=2) == 2
+        assert _polled(committed, at_least=1) == 1  # the first transaction's record shows that this reader fetches
+        deadline = time.monotonic() + 2
+        while time.monotonic() < deadline:
+            assert not committed.poll().records
+        writer.commit()
+        assert _polled(committed, at_least=1) == 1
     return "0 records, and 1 under read_uncommitted, until the commit"
 
 
@@ -198,7 +218,8 @@ def time_out(party: Party) -> str:
     party.sent(writer)
     until("the abort", lambda: not party.admin.transaction(party.name).open, deadline_s=20)
     error = _refused(writer.commit)
-    assert (error.fatal or error.abortable) and party.read("read_committed") == 0, error
+    assert error.fatal or error.abortable, error
+    party.expect_committed(0)
     return _told(error)
 
 
